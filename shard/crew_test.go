@@ -75,15 +75,15 @@ func (w *crewWorld) reads(replica, cluster string) bool {
 
 // round lets the replicas read and the leader plan once, and reports whether anything has changed.
 func (w *crewWorld) round() (busy bool) {
-	w.v.warm = map[string]map[string]bool{}
+	w.v.hasCopy = map[string]map[string]bool{}
 	w.v.MayMove = len(w.v.Sessions) == len(w.all)
 	w.v.steady = w.v.MayMove
 	for _, s := range w.v.Sessions {
 		replica := ReplicaOf(s)
-		w.v.warm[replica] = map[string]bool{}
+		w.v.hasCopy[replica] = map[string]bool{}
 		for cluster := range w.v.crews {
 			at, warm := [2]string{replica, cluster}, w.listing[[2]string{replica, cluster}] > 2
-			w.v.warm[replica][cluster] = warm
+			w.v.hasCopy[replica][cluster] = warm
 			w.v.steady = w.v.steady && (warm || replica != w.v.leader)
 			if w.reads(replica, cluster) {
 				w.listing[at]++
@@ -119,7 +119,7 @@ func (w *crewWorld) judge(cmd *store.TableCommand) {
 		if live && w.v.frozen[r.Cluster] && !w.v.Vacated[old.Owner] {
 			w.Fatalf("shard %d of the frozen cluster %s moves to %s", r.ID, r.Cluster, to)
 		}
-		ready := func(s string) bool { return w.v.warm[ReplicaOf(s)][r.Cluster] && !w.v.Vacated[s] }
+		ready := func(s string) bool { return w.v.hasCopy[ReplicaOf(s)][r.Cluster] && !w.v.Vacated[s] }
 		if !ready(to) && (ready(old.Owner) || !live && slices.ContainsFunc(w.v.Sessions, ready)) {
 			w.Fatalf("shard %d of %s goes from %s to %s, which has not read it", r.ID, r.Cluster, old.Owner, to)
 		}
@@ -153,7 +153,7 @@ func (w *crewWorld) checkReaders() {
 		all := slices.DeleteFunc(slices.Clone(w.all), func(r string) bool {
 			return !w.reads(r, cluster) || r == w.v.leader
 		})
-		if len(all) < readers || len(all) > max(readers, len(c.owners)) {
+		if len(all) < readersPerCluster || len(all) > max(readersPerCluster, len(c.owners)) {
 			w.Fatalf("%s is read by %v; its crew is %+v", cluster, all, c)
 		}
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The owner of a shard keeps the references of earlier versions of routes, Gateways and ListenerSets up to date while
-// these are served; see translate.Compiler.SetEarlier.
+// Earlier versions of routes, Gateways and ListenerSets can still be served, for example after a rollback. While an
+// earlier version is served, the shard's owner keeps its references up to date; see translate.Compiler.SetEarlier.
 
-// Resolve returns an earlier content of a route with its references resolved now. known is false if this session has
-// not read enough of the cluster to tell.
+// Resolve returns an earlier version of a route, with its references resolved against the cluster's current objects.
+// known is false if this session has not read enough of the cluster to resolve them.
 func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Content, known bool) {
-	events, synced := m.referable(route)
+	events, synced := m.routeDependencies(route)
 	if !synced {
 		return earlier, false
 	}
@@ -28,10 +28,11 @@ func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Conte
 	return translate.Resolve(cfg, events, route, earlier)
 }
 
-// Protection returns translate.Protection of an earlier content of a route. While this session has not read the
-// cluster, it returns that which the content was compiled with.
+// Protection returns a hash of the AccessPolicies that would apply to an earlier version of a route; see
+// translate.Protection. If this session has not read the cluster, it returns the hash that the version was compiled
+// with.
 func (m *Manager) Protection(route store.Key, earlier store.Content) string {
-	events, synced := m.referable(route)
+	events, synced := m.routeDependencies(route)
 	if !synced {
 		return record.AccessIn(earlier.Payload)
 	}
@@ -40,10 +41,10 @@ func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 	return translate.Protection(cfg, events, earlier)
 }
 
-// Foresee returns translate.Foresee of an earlier content of a route. While this session has not read the cluster, it
-// returns the content as it was compiled.
+// Foresee predicts how an earlier version of a route would route requests; see translate.Foresee. If this session has
+// not read the cluster, it returns the version unchanged.
 func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content {
-	events, synced := m.referable(route)
+	events, synced := m.routeDependencies(route)
 	if !synced {
 		return earlier
 	}
@@ -52,8 +53,9 @@ func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.
 	return translate.Foresee(cfg, events, route, earlier, known)
 }
 
-// referable returns the objects that a route of a namespace can depend on, and whether the cluster is synced.
-func (c *cache) referable(namespace string) (events []event.Event, synced bool) {
+// routeDependencies returns the objects that a route in a namespace can depend on, and reports whether the cluster is
+// synced.
+func (c *cache) routeDependencies(namespace string) (events []event.Event, synced bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for e := range c.objects.All() {
@@ -68,22 +70,22 @@ func (c *cache) referable(namespace string) (events []event.Event, synced bool) 
 	return events, c.synced
 }
 
-// referable is cache.referable, but known is false if this session may have missed changes.
-func (m *Manager) referable(k store.Key) (events []event.Event, known bool) {
-	events, synced := m.peek(k.Cluster).referable(k.Namespace)
+// routeDependencies is like cache.routeDependencies, but known is also false if this session may have missed changes.
+func (m *Manager) routeDependencies(k store.Key) (events []event.Event, known bool) {
+	events, synced := m.peek(k.Cluster).routeDependencies(k.Namespace)
 	return events, synced && (m.cfg.Hears == nil || m.cfg.Hears(k.Cluster)) && !m.IsUnproven(k.Cluster)
 }
 
-// hasEarlier reports whether a record has an earlier content that can become outdated.
+// hasEarlier reports whether a record has an earlier version that can become outdated.
 func hasEarlier(r *store.Record) bool {
-	return r != nil && isProxied(r.Key) && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
+	return r != nil && canHaveAccessPolicy(r.Key) && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
 }
 
 func crossesNamespaces(k store.Key, c *store.Content) bool {
 	return c != nil && slices.ContainsFunc(c.Refs, func(ref store.Key) bool { return ref.Namespace != k.Namespace })
 }
 
-// notifyEarlier notifies the controllers of the records whose earlier contents a log entry may have changed.
+// notifyEarlier notifies the controllers of each record whose earlier versions a log entry may have changed.
 func (m *Manager) notifyEarlier(e store.Event) {
 	for _, change := range e.Changes {
 		if !hasEarlier(change.Was) && !hasEarlier(change.Record) {
@@ -97,7 +99,7 @@ func (m *Manager) notifyEarlier(e store.Event) {
 	}
 }
 
-// earlierChanged marks a record of this shard whose earlier contents must be read again.
+// earlierChanged marks a record so that its earlier versions are read again. It ignores records of other shards.
 func (c *Controller) earlierChanged(k store.Key) {
 	if !c.shard.Covers(k) {
 		return
@@ -108,7 +110,7 @@ func (c *Controller) earlierChanged(k store.Key) {
 	c.signal()
 }
 
-// compileEarlier passes the earlier contents of the marked records to the compiler.
+// compileEarlier passes the earlier versions of the records that earlierChanged has marked to the compiler.
 func (c *Controller) compileEarlier() error {
 	c.mu.Lock()
 	marked := c.earlier
@@ -149,7 +151,7 @@ func (c *Controller) compileEarlier() error {
 	return nil
 }
 
-// addEarlier is add for an operation of the kind record.KindEarlier.
+// addEarlier implements add for an operation of the kind record.KindEarlier.
 func (c *Controller) addEarlier(op store.Op) {
 	switch {
 	case op.Content == nil:
@@ -161,23 +163,23 @@ func (c *Controller) addEarlier(op store.Op) {
 	}
 }
 
-// outdatedRollback is a rollback that must end, as a key of the kind record.KindEarlier.
+// outdatedRollback identifies a rollback that must end. Its key has the kind record.KindEarlier.
 type outdatedRollback struct {
-	unit    store.Key
-	because string
+	key    store.Key
+	reason string
 }
 
-// endOutdated ends the rollbacks that an AccessPolicy forbids, and those that have lost a ReferenceGrant in a group
-// whose level cannot change their content.
+// endOutdated ends the rollbacks in c.outdated. A rollback must end if an AccessPolicy forbids it. It must also end if
+// it has lost a ReferenceGrant and the group's format level is too low to update the rollback's content.
 func (c *Controller) endOutdated(ctx context.Context) {
 	for _, o := range c.outdated {
-		k, hash := o.unit.Replaces()
+		k, hash := o.key.Replaces()
 		r, err := c.db.Get(k)
 		if err != nil || r == nil || r.Rollback == nil || r.Rollback.Content.Hash != hash {
 			continue
 		}
 		end := store.Command{Rollback: &store.RollbackCommand{Key: k, At: r.Rollback.At, Time: time.Now().Unix(),
-			Why: "the rollback ended, because " + o.because}}
+			Why: "the rollback ended, because " + o.reason}}
 		c.sending.Go(func() {
 			for {
 				if _, err := c.propose.Propose(ctx, end); err == nil || !sleep(ctx, 50*time.Millisecond) {

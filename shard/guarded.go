@@ -6,8 +6,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// kindAccess is the kind of the policy that restricts access. A compiler of an earlier release does not know it, and
-// would serve its targets to everybody.
+// kindAccess is the kind name of AccessPolicy. Compilers of earlier releases do not know this kind, and would serve the
+// policy's targets unprotected.
 const kindAccess = "AccessPolicy"
 
 // Guarded reports whether some member cluster has an AccessPolicy.
@@ -16,22 +16,23 @@ func (m *Manager) Guarded() bool {
 	caches := maps.Clone(m.caches)
 	m.mu.Unlock()
 	for _, c := range caches {
-		if c.guarded() {
+		if c.hasAccessPolicy() {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *cache) guarded() bool {
+func (c *cache) hasAccessPolicy() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.guards > 0
 }
 
-// vacateOutdated moves all shards away from the compilers that know no AccessPolicy, if there is one. Later compilers
-// keep their shards, because the format level decides what they write. It waits for a session's own heartbeat:
-// otherwise every election would empty the replicas that are heard last.
+// vacateOutdated moves all shards away from sessions whose compilers predate AccessPolicy, if any AccessPolicy exists.
+// Other outdated compilers keep their shards, because the format level determines what they write. A session is vacated
+// only after its own heartbeat has arrived. Otherwise every election would take the shards from the replicas whose
+// heartbeats arrive last.
 func (l *Leader) vacateOutdated(v *View, live map[string]Heartbeat) {
 	unaware := maps.Clone(v.Outdated)
 	maps.DeleteFunc(unaware, func(s string, _ bool) bool { return live[s].assumed || live[s].Level >= format.Policies })

@@ -4,15 +4,15 @@ package shard
 
 import "slices"
 
-// home is the session that a shard has left, or is about to, because that session cannot read its cluster. The shard
-// still counts towards the load of its home, and returns there. Otherwise the fault of one cluster would upset the
-// balance, and move the shards of other clusters.
+// A home is a shard's original session, which the shard has left or is about to leave because that session cannot read
+// the shard's cluster. The shard still counts towards the load of its home, and returns there after recovery. Otherwise
+// a fault in one cluster would upset the balance, and move the shards of other clusters.
 type home struct {
 	session   string
-	recovered bool // It reads the cluster again.
+	recovered bool // the session can read the cluster again
 }
 
-// addHomes adds the homes of shards to a view.
+// addHomes records in the view the original session of each shard that a cluster fault has displaced.
 func (l *Leader) addHomes(v *View, live map[string]Heartbeat) {
 	next := map[uint64]string{}
 	for _, r := range v.Shards {

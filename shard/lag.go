@@ -10,22 +10,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// lags compares the marks of the sessions that read a cluster. A cluster that is slow for all of them makes none lag.
+// lags detects sessions whose copy of a cluster is behind another session's copy, by comparing their marks
+// (record.Mark). If a cluster is equally slow for all sessions, no session lags.
 type lags struct {
-	mu sync.Mutex
-	of map[string]*reported // by replica
+	mu        sync.Mutex
+	byReplica map[string]*sessionMarks // by replica
 }
 
-// reported is what the leader knows of the copies of one session. It outlasts a term, like the memory of what the
-// session has sent.
-type reported struct {
+// sessionMarks holds the marks that one session has reported to the leader. It is kept across Raft terms, because the
+// session also remembers which marks it has already sent.
+type sessionMarks struct {
 	session string
-	marks   map[string]record.Marks // by cluster
-	lacks   map[string]lack         // by cluster
+	marks   map[string]record.Marks   // by cluster
+	missing map[string]missingChanges // by cluster
 }
 
-// lack holds marks that other sessions had at a time, and that a session has not covered since.
-type lack struct {
+// missingChanges holds marks that a session has not reached yet, and the time at which other sessions were seen to have
+// them.
+type missingChanges struct {
 	marks record.Marks
 	since time.Time
 }
@@ -34,13 +36,13 @@ type lack struct {
 func (l *lags) take(b Heartbeat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := l.of[ReplicaOf(b.Session)]
+	r := l.byReplica[ReplicaOf(b.Session)]
 	if r == nil || r.session != b.Session {
-		r = &reported{session: b.Session, marks: map[string]record.Marks{}}
-		if l.of == nil {
-			l.of = map[string]*reported{}
+		r = &sessionMarks{session: b.Session, marks: map[string]record.Marks{}}
+		if l.byReplica == nil {
+			l.byReplica = map[string]*sessionMarks{}
 		}
-		l.of[ReplicaOf(b.Session)] = r
+		l.byReplica[ReplicaOf(b.Session)] = r
 	}
 	maps.Copy(r.marks, b.Marks)
 	reads := make(map[string]bool, len(b.Reads))
@@ -50,12 +52,13 @@ func (l *lags) take(b Heartbeat) {
 	maps.DeleteFunc(r.marks, func(cluster string, _ record.Marks) bool { return !reads[cluster] })
 }
 
-// update returns, by session and cluster, since when a live session has lacked a change that another one has.
+// update finds the live sessions that lack a change that another session has. It returns the time since which each has
+// lagged, by session and cluster.
 func (l *lags) update(live map[string]Heartbeat, now time.Time) map[string]map[string]time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	copies := map[string][]record.Marks{}
-	for _, r := range l.of {
+	for _, r := range l.byReplica {
 		if b, ok := live[r.session]; ok && !b.assumed {
 			for cluster, marks := range r.marks {
 				copies[cluster] = append(copies[cluster], marks)
@@ -63,25 +66,26 @@ func (l *lags) update(live map[string]Heartbeat, now time.Time) map[string]map[s
 		}
 	}
 	out := map[string]map[string]time.Time{}
-	for _, r := range l.of {
-		before := r.lacks
-		r.lacks = map[string]lack{}
+	for _, r := range l.byReplica {
+		before := r.missing
+		r.missing = map[string]missingChanges{}
 		if b, ok := live[r.session]; !ok || b.assumed {
 			continue
 		}
 		out[r.session] = map[string]time.Time{}
 		for cluster, own := range r.marks {
-			if next := before[cluster].next(own, copies[cluster], now); len(next.marks) > 0 {
-				r.lacks[cluster], out[r.session][cluster] = next, next.since
+			if next := before[cluster].advance(own, copies[cluster], now); len(next.marks) > 0 {
+				r.missing[cluster], out[r.session][cluster] = next, next.since
 			}
 		}
 	}
 	return out
 }
 
-// next returns what remains of a lack, or else what a copy lacks now. Only copies with a sum are compared: one that
-// holds deletions back differs from the others on purpose.
-func (k lack) next(own record.Marks, all []record.Marks, now time.Time) lack {
+// advance returns the marks in k that the session's copy has still not reached. If none remain, it returns the marks
+// that the copy lacks now. Only marks with a Sum are compared, because a copy that holds back deletions differs from
+// other copies on purpose.
+func (k missingChanges) advance(own record.Marks, all []record.Marks, now time.Time) missingChanges {
 	lacks := func(place record.Place, m record.Mark) bool {
 		mine, followed := own[place]
 		return followed && (mine.Sum != 0 || mine == record.Mark{}) && !mine.Covers(m)
@@ -93,7 +97,7 @@ func (k lack) next(own record.Marks, all []record.Marks, now time.Time) lack {
 	if len(k.marks) > 0 {
 		return k
 	}
-	k = lack{since: now}
+	k = missingChanges{since: now}
 	for _, other := range all {
 		for place, m := range other {
 			if m.Sum != 0 && m.Ahead == 0 && m.Revision > k.marks[place].Revision && lacks(place, m) {
@@ -107,16 +111,17 @@ func (k lack) next(own record.Marks, all []record.Marks, now time.Time) lack {
 	return k
 }
 
-// explain returns a heartbeat whose report also says in which clusters its session lags. It cannot know that itself.
+// explain returns b with a problem added to its report for each cluster in which the session lags. A session cannot
+// detect its own lag.
 func (l *lags) explain(b Heartbeat, now time.Time) Heartbeat {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r := l.of[ReplicaOf(b.Session)]
+	r := l.byReplica[ReplicaOf(b.Session)]
 	if r == nil || r.session != b.Session || b.Report == nil {
 		return b
 	}
-	for _, cluster := range slices.Sorted(maps.Keys(r.lacks)) {
-		k := r.lacks[cluster]
+	for _, cluster := range slices.Sorted(maps.Keys(r.missing)) {
+		k := r.missing[cluster]
 		if now.Sub(k.since) < worseFor {
 			continue
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// Objects returns the last known objects of a member cluster, and false unless it has been read completely. An object
-// that may or may not exist is nil.
+// Objects returns the last known objects of a member cluster, and reports whether the cluster has been read completely.
+// An object whose existence is unknown maps to nil.
 func (m *Manager) Objects(cluster string) (map[event.Ref]*event.Compact, bool) {
 	c := m.peek(cluster)
 	c.mu.Lock()
@@ -24,8 +24,8 @@ func (m *Manager) Objects(cluster string) (map[event.Ref]*event.Compact, bool) {
 	return out, c.synced
 }
 
-// Live is like Objects, but copies nothing: the caller reads objects while they change, and must not change them.
-// unknown has those that may or may not exist.
+// Live is like Objects, but returns the cache's own objects instead of a copy. They may change while the caller reads
+// them, and the caller must not modify them. unknown lists the objects whose existence is unknown.
 func (m *Manager) Live(cluster string) (objects *translate.Objects, unknown []event.Ref, synced bool) {
 	c := m.peek(cluster)
 	c.mu.Lock()
@@ -33,7 +33,7 @@ func (m *Manager) Live(cluster string) (objects *translate.Objects, unknown []ev
 	return &c.objects, slices.Collect(maps.Keys(c.unknown)), c.synced
 }
 
-// CompilerConfig returns what the compilers of all shards of a member cluster have in common.
+// CompilerConfig returns the compiler settings that all shards of a member cluster share.
 func (m *Manager) CompilerConfig(cluster string) translate.Config {
 	cfg := m.cfg.Translate
 	cfg.Cluster, cfg.Level = cluster, m.cfg.Store.Level()
@@ -45,7 +45,8 @@ func (m *Manager) CompilerConfig(cluster string) translate.Config {
 	return cfg
 }
 
-// get returns an object, nil = there is none. Like slices, it never sees half of a batch of events.
+// get returns an object, or nil if it does not exist. Like the slices method, it never sees a partly applied batch of
+// events.
 func (c *cache) get(id event.Ref) *event.Compact {
 	c.mu.Lock()
 	defer c.mu.Unlock()

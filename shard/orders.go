@@ -10,16 +10,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Orders is the leader's answer to a heartbeat in a group whose clusters have crews. Without an answer, as from an
-// earlier release, a replica reads all clusters.
+// Orders tells a replica which member clusters to read. The leader sends it in response to a heartbeat if the group is
+// large enough to assign readers. A replica that gets no Orders, for example from a leader of an earlier release, reads
+// all clusters.
 type Orders struct {
-	// Read lists the clusters that the replica must read, beside those of its shards.
+	// Read lists the clusters that the replica must read, in addition to the clusters of its shards.
 	Read []string `json:",omitempty"`
-	// Unchanged means that the leader has not formed its crews yet, so that the last orders still hold.
+	// Unchanged means that the leader has not assigned readers yet, so the previous assignment still applies.
 	Unchanged bool `json:",omitempty"`
 }
 
-// Orders returns those for a session, nil = it must read all clusters.
+// Orders returns the clusters that a session is assigned to read. Nil means that it must read all clusters.
 func (l *Leader) Orders(session string) *Orders {
 	if !l.hasCrews() {
 		return nil
@@ -34,7 +35,7 @@ func (l *Leader) Orders(session string) *Orders {
 		}
 	}
 	if report := l.seen[session].Report; report != nil && l.crews != nil {
-		for _, c := range report.Clusters { // The leader may not have been given its --cluster yet.
+		for _, c := range report.Clusters { // The replica may have a --cluster flag that the leader does not have yet.
 			if _, crewed := l.crews[c.Name]; c.Fixed && !crewed {
 				out.Read = append(out.Read, c.Name)
 			}
@@ -43,18 +44,18 @@ func (l *Leader) Orders(session string) *Orders {
 	return out
 }
 
-// IsLarge reports whether a group with some members is so large that its clusters have crews. The disks of one pod
-// count as one member.
+// IsLarge reports whether a group with the given members is large enough to assign readers to each cluster. Members
+// that are different disks of the same pod count once.
 func IsLarge(members []string) bool {
 	pods := map[string]bool{}
 	for _, id := range members {
 		pod, _ := store.PodOf(id)
 		pods[pod] = true
 	}
-	return len(pods) > smallGroup
+	return len(pods) > maxSmallGroupSize
 }
 
-// Concerns reports whether a replica owns a shard, is about to, or was chosen for it by an operator.
+// Concerns reports whether a replica owns a shard, is its next owner, or has the shard placed on it by an operator.
 func Concerns(r store.Shard, replica string) bool {
 	return ReplicaOf(r.Owner) == replica || ReplicaOf(r.Next) == replica || r.Placed == replica
 }
@@ -63,13 +64,13 @@ func (l *Leader) hasCrews() bool {
 	return l.Members != nil && l.Watched != nil && IsLarge(l.Members()) && len(l.Watched()) > 0
 }
 
-// addCrews adds the present crews to a view, with all that their next ones depend on.
+// addCrews adds the current reader assignments to a view, along with all inputs needed to compute the next assignments.
 func (l *Leader) addCrews(v *View, live map[string]Heartbeat) {
 	if !l.hasCrews() {
 		l.setCrews(nil)
 		return
 	}
-	c := crewView{crews: map[string]crew{}, warm: map[string]map[string]bool{}, frozen: map[string]bool{},
+	c := crewView{crews: map[string]crew{}, hasCopy: map[string]map[string]bool{}, frozen: map[string]bool{},
 		steady: v.MayMove && len(live) >= len(l.Members())}
 	if l.Store.Level() < format.Writers {
 		c.leader = ReplicaOf(l.Session)
@@ -83,23 +84,23 @@ func (l *Leader) addCrews(v *View, live map[string]Heartbeat) {
 		}
 	}
 	for session, b := range live {
-		c.warm[ReplicaOf(session)] = map[string]bool{}
+		c.hasCopy[ReplicaOf(session)] = map[string]bool{}
 		for _, cluster := range b.Reads {
-			c.warm[ReplicaOf(session)][cluster] = true
+			c.hasCopy[ReplicaOf(session)][cluster] = true
 			c.steady = c.steady && (len(v.Weights[cluster]) > 0 || c.frozen[cluster])
 		}
 	}
-	attempts := attemptsOf(live, v.Unread)
+	attempts := readProgressByCluster(live, v.Unread)
 	for cluster := range c.crews {
 		if a := attempts[cluster]; len(a.reading) == 0 {
 			c.frozen[cluster] = true
 			for _, replica := range a.synced { // A copy that is out of date is still better than none.
-				c.warm[replica][cluster] = true
+				c.hasCopy[replica][cluster] = true
 			}
 		}
 	}
 	l.mu.Lock()
-	l.scouts = nextScouts(l.scouts, c.crews, attempts, l.Now())
+	l.scouts = nextProbes(l.scouts, c.crews, attempts, l.Now())
 	l.mu.Unlock()
 	v.crewView = c
 }
@@ -110,7 +111,7 @@ func (l *Leader) setCrews(crews map[string]crew) {
 	l.crews = crews
 }
 
-// formCrews replaces the crews of a view with the next ones.
+// formCrews computes the next reader assignments, and stores them in the view and in the leader.
 func (l *Leader) formCrews(v *View) {
 	if v.crews != nil {
 		v.crews = formCrews(*v)

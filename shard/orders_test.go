@@ -160,7 +160,7 @@ func (g *led) heartbeat(r string, shards []store.Shard) Heartbeat {
 }
 
 func TestAClusterGoesToTheOnlyReplicaThatReachesIt(t *testing.T) {
-	for i := range 6 - readers {
+	for i := range 6 - readersPerCluster {
 		g := newLed(t, 6, 1, format.Writers)
 		idle := slices.DeleteFunc(slices.Clone(g.members), func(r string) bool { return g.reads(reader{r, "c0"}) })
 		for _, r := range g.members {
@@ -191,7 +191,7 @@ func TestAnOutageLeavesAClusterWithThoseThatHaveReadIt(t *testing.T) {
 	}
 	clear(g.cutOff)
 	g.run(60)
-	if len(g.readers(cluster)) != readers {
+	if len(g.readers(cluster)) != readersPerCluster {
 		t.Errorf("after the outage, %v read the cluster", g.readers(cluster))
 	}
 }
@@ -230,7 +230,7 @@ func TestAFaultOfOneClusterDisturbsNoOther(t *testing.T) {
 		if !slices.Equal(others(), before) {
 			t.Errorf("seed %d: other clusters were disturbed:\n%v\n%v", seed, before, others())
 		}
-		if replicas > smallGroup && level >= format.Writers && len(g.readers("c0")) != readers {
+		if replicas > maxSmallGroupSize && level >= format.Writers && len(g.readers("c0")) != readersPerCluster {
 			t.Errorf("seed %d: after the fault, %v read the cluster", seed, g.readers("c0"))
 		}
 	}
@@ -255,7 +255,7 @@ func TestWhoWrites(t *testing.T) {
 			t.Errorf("%+v: the writer is %+v", c, before)
 		}
 		g.Begin()
-		if (g.writer("c0") == before) != (c.replicas > smallGroup && !c.leads) {
+		if (g.writer("c0") == before) != (c.replicas > maxSmallGroupSize && !c.leads) {
 			t.Errorf("%+v: in the next term, %+v follows %+v", c, g.writer("c0"), before)
 		}
 	}
@@ -341,12 +341,12 @@ func TestAReplicaReadsAClusterThatTheLeaderDoesNotHave(t *testing.T) {
 }
 
 func TestAListThatNeverEndsHoldsUpScoutsOnlyForAWhile(t *testing.T) {
-	all := attemptsOf(map[string]Heartbeat{"a@1": {Report: &Report{Clusters: []ClusterReport{{Name: "c"}}}},
+	all := readProgressByCluster(map[string]Heartbeat{"a@1": {Report: &Report{Clusters: []ClusterReport{{Name: "c"}}}},
 		"b@1": {Report: &Report{Clusters: []ClusterReport{{Name: "c", Idle: true}}}}}, nil)
 	began, crews := time.Now(), map[string]crew{"c": {owners: []string{"a"}}}
-	scouts := nextScouts(nil, crews, all, began)
-	for after, want := range map[time.Duration]string{listPatience: "", listPatience + scoutTurn: "b"} {
-		if got := nextScouts(scouts, crews, all, began.Add(after))["c"].replica; got != want {
+	scouts := nextProbes(nil, crews, all, began)
+	for after, want := range map[time.Duration]string{probeExtension: "", probeExtension + probeDuration: "b"} {
+		if got := nextProbes(scouts, crews, all, began.Add(after))["c"].replica; got != want {
 			t.Errorf("after %v, the scout is %q, want %q", after, got, want)
 		}
 	}

@@ -10,20 +10,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// One object never blocks a cluster. Until a cluster is complete (store.Shard.Complete), nothing of it is served, so
-// its owners write a record.Placeholder for each record that others refer to and that they cannot write.
+// A single object must never block a whole cluster. Nothing of a cluster is served until the cluster is complete
+// (store.Shard.Complete). Shard owners therefore write a record.Placeholder for each referenced record that they cannot
+// write.
 
-// answerPatience is how long a sweep waits for objects that were requested by name, while the cluster is reachable and
-// no further answer arrives.
+// answerPatience is how long a sweep waits for objects that were requested by name. The time counts only while the
+// cluster is reachable, and restarts whenever an answer arrives.
 const answerPatience = 10 * time.Second
 
-// waived reports whether a sweep counts as done without a record that waits for a requested object. Without its
-// Gateway, proxies would lose everything.
+// waived reports whether a sweep may finish without a record that still waits for a requested object. A Gateway's
+// record is never waived, because its proxies would lose their whole configuration.
 func (c *Controller) waived(now time.Time, k store.Key) bool {
 	return k.Kind != record.KindGateway && now.Sub(c.onDemand.progress) >= answerPatience
 }
 
-// placeholders returns the operations that write placeholders, except for keys of the given operations.
+// placeholders returns the operations that write the missing placeholders. It skips keys that already have an operation
+// in besides.
 func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []store.Op) {
 	table := c.db.Shards(c.shard.Cluster)
 	if c.db.Level() < format.Placeholders ||
@@ -49,7 +51,7 @@ func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []stor
 		}
 		op := store.Op{Key: k, Content: new(record.Placeholder())}
 		size += sizeOf(op)
-		if size > maxEntry { // the rest follows when this proposal returns
+		if size > maxEntry { // The remaining placeholders follow after this proposal returns.
 			break
 		}
 		ops, c.placed[k] = append(ops, op), true
@@ -57,7 +59,7 @@ func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []stor
 	return ops
 }
 
-// withoutPlaceholders returns a function like translate.Config.Committed, to which a placeholder is no record.
+// withoutPlaceholders wraps a translate.Config.Committed function so that it returns nil for placeholders.
 func withoutPlaceholders(committed func(record.Key) []byte) func(record.Key) []byte {
 	if committed == nil {
 		return nil

@@ -8,30 +8,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// A new owner compiles a whole shard before it proposes anything. When a replica is lost, the others get dozens of
-// shards at once, most of which have nothing to propose. Those with a change are compiled first (see turns), so that
-// the change waits for one shard, and not for all.
+// A new owner compiles a whole shard before it proposes anything. When a replica is lost, the remaining replicas get
+// dozens of shards at once, most of which have nothing to propose. Shards with a recent change are compiled first (see
+// turns), so that the change waits for only one shard.
 
-// recentFor is how long a change may have waited for its shard's next owner.
-const recentFor = 15 * time.Second
+// recentWindow is how long a change counts as recent. It covers the time that a change may wait for its shard's next
+// owner.
+const recentWindow = 15 * time.Second
 
-// recent holds when an object of each namespace last changed, and who changed each object. It forgets changes that were
-// longer ago than recentFor.
+// recent records when an object last changed in each namespace, and who changed each object. It forgets changes that
+// are older than recentWindow.
 type recent struct {
-	newer, older changes
-	since        time.Time // when newer was begun
+	newer, older changeSet
+	since        time.Time // when newer was created
 }
 
-type changes struct {
+type changeSet struct {
 	times   map[string]time.Time // by namespace
 	authors map[event.Ref]string
 }
 
-func (r *recent) note(e event.Event, now time.Time) {
-	if now.Sub(r.since) > recentFor {
-		r.newer, r.older, r.since = changes{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
+func (r *recent) record(e event.Event, now time.Time) {
+	if now.Sub(r.since) > recentWindow {
+		r.newer, r.older, r.since = changeSet{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
 	}
-	r.newer.times[compiledIn(e)] = now
+	r.newer.times[owningNamespace(e)] = now
 	delete(r.older.authors, e.Ref())
 	delete(r.newer.authors, e.Ref())
 	if e.By != "" {
@@ -39,10 +40,10 @@ func (r *recent) note(e event.Event, now time.Time) {
 	}
 }
 
-// author returns who has changed an object recently, "" if that is unknown.
+// author returns who recently changed an object, or "" if that is unknown.
 func (r *recent) author(e event.Event, now time.Time) string {
-	for _, c := range []changes{r.newer, r.older} {
-		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.times[compiledIn(e)]) <= recentFor {
+	for _, c := range []changeSet{r.newer, r.older} {
+		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.times[owningNamespace(e)]) <= recentWindow {
 			return by
 		}
 	}
@@ -53,7 +54,7 @@ func (r *recent) author(e event.Event, now time.Time) string {
 func (r *recent) changed(s store.Shard, now time.Time) bool {
 	for _, times := range []map[string]time.Time{r.newer.times, r.older.times} {
 		for namespace, at := range times {
-			if now.Sub(at) <= recentFor && Contains(s, namespace) {
+			if now.Sub(at) <= recentWindow && Contains(s, namespace) {
 				return true
 			}
 		}
@@ -61,22 +62,23 @@ func (r *recent) changed(s store.Shard, now time.Time) bool {
 	return false
 }
 
-// compiledIn returns the namespace whose shard compiles an object.
-func compiledIn(e event.Event) string {
+// owningNamespace returns the namespace whose shard compiles an object.
+func owningNamespace(e event.Event) string {
 	if e.Kind == "Namespace" {
 		return e.Name
 	}
 	return e.Namespace
 }
 
-// noteChanges ends the quiet of the controllers that have changes to propose. The caller holds mu.
+// noteChanges records events as recent changes. It clears the quiet flag of each affected controller, so that the
+// controller no longer yields to other shards. The caller must hold c.mu.
 func (c *cache) noteChanges(events []event.Event) {
 	now := time.Now()
 	for _, e := range events {
-		c.recent.note(e, now)
+		c.recent.record(e, now)
 	}
 	for s := range c.subs {
-		own := func(e event.Event) bool { return Contains(s.shard, compiledIn(e)) }
+		own := func(e event.Event) bool { return Contains(s.shard, owningNamespace(e)) }
 		if s.turn.quiet.Load() && slices.ContainsFunc(events, own) {
 			s.turn.quiet.Store(false)
 		}

@@ -63,7 +63,7 @@ func TestShardsWithRecentChangesAreNotQuiet(t *testing.T) {
 			t.Error("a list counts as a change")
 		}
 		change("tenant-1")
-		time.Sleep(2 * recentFor)
+		time.Sleep(2 * recentWindow)
 		change("tenant-2")
 		old, before, after := own("tenant-1"), own("tenant-2"), own("tenant-3")
 		change("tenant-3")
@@ -98,7 +98,7 @@ func TestNewOwnerKnowsRecentAuthors(t *testing.T) {
 		edit("")
 		expect("")
 		edit("bob")
-		time.Sleep(recentFor + time.Second)
+		time.Sleep(recentWindow + time.Second)
 		expect("")
 	})
 }

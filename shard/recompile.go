@@ -6,11 +6,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// revision returns the revision of a compiler (translate.Revision) as a shard or a heartbeat states it. Releases that
-// state none have the first.
+// revision returns the compiler revision (translate.Revision) that a shard or a heartbeat states. Releases that do not
+// state a revision have revision 1.
 func revision(stated int) int { return max(stated, 1) }
 
-// avoidOlderCompilers notes the sessions whose compiler is older than that of another live session; see planner.undoes.
+// avoidOlderCompilers marks a session as outdated if another live session has a newer compiler. See planner.undoes.
 func avoidOlderCompilers(v *View, live map[string]Heartbeat) {
 	newest, compilers := 0, map[string]int{}
 	for s, b := range live {
@@ -27,21 +27,23 @@ func avoidOlderCompilers(v *View, live map[string]Heartbeat) {
 	}
 }
 
-// undoes reports whether a session may have an older compiler than the one that wrote the records of a shard. It then
-// gets the shard only if no newer session can. Other shards go to any session, or else the first upgraded replica would
-// collect the shards of all that restart after it.
+// undoes reports whether assigning a shard to a session could downgrade the shard's records, because the session's
+// compiler may be older than the compiler that wrote them. The session then gets the shard only if no newer session can
+// take it. All other shards may go to any session. Otherwise the first upgraded replica would collect the shards of
+// every replica that restarts after it.
 func (p *planner) undoes(session string, r store.Shard) bool {
 	newerOwner := p.live[r.Owner] && !p.view.Outdated[r.Owner]
 	return p.view.Outdated[session] && (r.Compiler == 0 || r.Compiler > p.view.compilers[session] || newerOwner)
 }
 
-// recompiling reports whether another revision of the compiler wrote the shard's records, and the log can say so.
+// recompiling reports whether a different compiler revision wrote the shard's records, and the format level allows the
+// log to mark records as recompiled.
 func (c *Controller) recompiling() bool {
 	return c.stamped != c.revision && c.level >= format.Recompiling
 }
 
-// followLevel compiles everything again if the group's format level was raised. The sweep that follows marks the
-// records that differ only for that reason.
+// followLevel recompiles everything if the group's format level was raised. The next sweep marks the records that
+// differ only because of the new level.
 func (c *Controller) followLevel() {
 	if level := c.db.Level(); level != c.level {
 		c.level, c.again, c.stamped = level, true, 0
@@ -49,18 +51,18 @@ func (c *Controller) followLevel() {
 	}
 }
 
-// sameObject reports whether two payloads of a record come from the same version of its object, as far as they tell. A
-// usable secret differs only if its content has changed.
+// sameObject reports whether two payloads of a record were compiled from the same version of its object, as far as the
+// payloads show. Two payloads of a valid secret differ only if the secret's content has changed.
 func sameObject(kind record.Kind, a, b []byte) bool {
 	if kind == record.KindSecret {
-		return sameFault(a, b)
+		return sameSecretProblem(a, b)
 	}
 	return record.ObjectIn(a) == record.ObjectIn(b)
 }
 
-// sameFault reports whether two secrets are unusable for the same reason. Their messages may differ, because another
-// compiler may have other words. A problem from below format.Causes has no code.
-func sameFault(a, b []byte) bool {
+// sameSecretProblem reports whether two secrets are unusable for the same reason. It ignores the messages, because
+// another compiler may word them differently. A problem that was written below format.Causes has no code.
+func sameSecretProblem(a, b []byte) bool {
 	var x, y record.Secret
 	if record.Unmarshal(a, &x) != nil || record.Unmarshal(b, &y) != nil || x.Problem == nil || y.Problem == nil {
 		return false
@@ -69,8 +71,8 @@ func sameFault(a, b []byte) bool {
 	return p.Reason == q.Reason && (p.Code == q.Code || p.Code == "" || q.Code == "")
 }
 
-// stamp marks the operations of a proposal that only recompile. complete means that the store has every record as this
-// compiler writes it afterwards: the proposal then states the compiler's revision.
+// stamp marks the operations of a proposal that result only from recompilation. complete means that after this
+// proposal, every stored record is up to date with this compiler. The proposal then carries the compiler's revision.
 func (c *Controller) stamp(p *store.PutCommand, complete bool) {
 	if !c.recompiling() {
 		return

@@ -12,17 +12,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A ticket orders the epochs that a session sees, and the lists that it begins, of one cluster. The first is 1.
+// A ticket is a logical timestamp, starting at 1. For one cluster, tickets tell whether a session started a list
+// request before or after it saw a shard's epoch.
 type ticket uint64
 
-// relisting is a list of a place that controllers wait for. The mutex of its cache guards it.
+// relisting is a pending request to list one record.Place again. Controllers wait for the list. The mutex of the cache
+// guards the fields.
 type relisting struct {
-	wanted  ticket // it must begin after this one was given out
-	failure error  // of the last attempt
-	stop    func()
+	minTicket ticket // the list must start after this ticket was issued
+	lastErr   error  // error of the last attempt
+	stop      func()
 }
 
-// nextTicket returns the ticket of an epoch that the session has just seen.
+// nextTicket issues a ticket for a shard epoch that the session has just seen.
 func (c *cache) nextTicket() ticket {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -30,41 +32,41 @@ func (c *cache) nextTicket() ticket {
 	return c.tickets
 }
 
-// relist has a place listed after a ticket was given out, unless that has happened or is about to. One list serves all
-// shards of a cluster that move together.
-func (m *Manager) relist(c *cache, cluster string, place record.Place, after ticket) {
+// requestRelist ensures that a place is listed after the given ticket was issued. It starts no new list if a suitable
+// list has finished or is pending. So one list serves all shards of a cluster that move together.
+func (m *Manager) requestRelist(c *cache, cluster string, place record.Place, after ticket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.relistings[place]; r != nil {
-		r.wanted = max(r.wanted, after)
+		r.minTicket = max(r.minTicket, after)
 		return
 	}
-	if c.listed[place] >= after || place != whole && m.cfg.Relist == nil {
+	if c.listed[place] >= after || place != wholeSource && m.cfg.Relist == nil {
 		return
 	}
 	ctx, stop := context.WithCancel(m.life)
-	c.relistings[place] = &relisting{wanted: after, stop: stop}
+	c.relistings[place] = &relisting{minTicket: after, stop: stop}
 	m.listing.Go(func() {
 		defer stop()
-		m.keepListing(ctx, c, cluster, place)
+		m.relistLoop(ctx, c, cluster, place)
 	})
 }
 
-// keepListing lists a place until no controller needs a newer list. It goes on if the shards have left, so that they do
-// not return to a session that would fail again.
-func (m *Manager) keepListing(ctx context.Context, c *cache, cluster string, place record.Place) {
+// relistLoop lists a place until no controller needs a newer list. It continues even if the shards have moved away, so
+// that they do not return to a session that would fail again.
+func (m *Manager) relistLoop(ctx context.Context, c *cache, cluster string, place record.Place) {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Longest: 2 * time.Second}
 	for {
 		c.mu.Lock()
 		covers := c.tickets
 		c.mu.Unlock()
 		var err error
-		if place == whole {
+		if place == wholeSource {
 			err = m.cfg.CatchUp(ctx, cluster, nil)
 		} else {
 			err = m.cfg.Relist(ctx, cluster, place)
 		}
-		if !c.recordList(place, covers, err, ctx.Err() != nil) {
+		if !c.recordListResult(place, covers, err, ctx.Err() != nil) {
 			return
 		}
 		if err != nil {
@@ -73,12 +75,12 @@ func (m *Manager) keepListing(ctx context.Context, c *cache, cluster string, pla
 	}
 }
 
-// recordList notes the result of a list, and reports whether another one must follow.
-func (c *cache) recordList(place record.Place, covers ticket, err error, stopped bool) (more bool) {
+// recordListResult records the result of a list request, and reports whether another request must follow.
+func (c *cache) recordListResult(place record.Place, covers ticket, err error, stopped bool) (more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.relistings[place]
-	r.failure = err
+	r.lastErr = err
 	if err == nil {
 		c.listed = maps.Clone(c.listed)
 		c.listed[place] = covers
@@ -86,7 +88,7 @@ func (c *cache) recordList(place record.Place, covers ticket, err error, stopped
 			s.signal()
 		}
 	}
-	if stopped || c.listed[place] >= r.wanted {
+	if stopped || c.listed[place] >= r.minTicket {
 		delete(c.relistings, place)
 		return false
 	}
@@ -101,20 +103,20 @@ func (c *cache) stopListing() {
 	}
 }
 
-// failure returns why a source without marks cannot catch up, or nil.
+// failure returns the error that keeps a source without marks from catching up, or nil.
 func (c *cache) failure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r := c.relistings[whole]; r != nil {
-		return r.failure
+	if r := c.relistings[wholeSource]; r != nil {
+		return r.lastErr
 	}
 	return nil
 }
 
-// IsUnproven reports whether the source of a cluster has no marks, and has failed to catch up (Config.CatchUp).
+// IsUnproven reports whether the source of a cluster provides no marks and has failed to catch up (Config.CatchUp).
 func (m *Manager) IsUnproven(cluster string) bool { return m.peek(cluster).failure() != nil }
 
-// waiting says for which kinds a controller has been holding records.
+// waiting records the kinds whose watermarks a controller is waiting for, and when the wait began.
 type waiting struct {
 	kinds []string
 	since time.Time
@@ -130,7 +132,7 @@ func (c *Controller) setWaiting(kinds []string, now time.Time) {
 	c.followsMarks.Store(len(kinds) > 0)
 }
 
-// waits returns a problem for each cluster in which changes have been waiting for a watermark. The caller holds mu.
+// waits returns a problem for each cluster in which changes have been waiting for a watermark. The caller must hold mu.
 func (m *Manager) waits() (out []Problem) {
 	kinds := map[string][]string{}
 	for _, r := range m.running {
@@ -147,7 +149,7 @@ func (m *Manager) waits() (out []Problem) {
 			what = fmt.Sprintf("objects, so it changes nothing: %v", err)
 		case kinds[name] == nil:
 			continue
-		case what == string(whole):
+		case what == string(wholeSource):
 			what = "objects, so it changes nothing"
 		default:
 			what = "objects of the kinds " + what + ", so the changes that depend on them wait"

@@ -9,32 +9,33 @@ import (
 )
 
 const (
-	// scoutTurn is how long one replica tries a cluster, before the next one does.
-	scoutTurn = 10 * time.Second
-	// listPatience is how much longer a turn lasts while a replica lists the cluster, or another one reads it.
-	listPatience = 2 * time.Minute
+	// probeDuration is how long one replica probes a cluster before the next replica takes over.
+	probeDuration = 10 * time.Second
+	// probeExtension is how much longer a probe lasts while some replica is listing or reading the cluster.
+	probeExtension = 2 * time.Minute
 )
 
-// A scout is a replica outside a crew that tries a cluster which the crew, or a part of it, cannot read: the fault may
-// lie on the way of the crew, and not with the API server. Scouts take turns, so that few of them list an API server
-// that comes back. One that succeeds stays until the crew has recovered.
+// A scout is a replica that probes a cluster because some or all of the cluster's assigned readers cannot read it. The
+// fault may be in the readers' network path rather than in the API server. Replicas probe one at a time, so that few of
+// them list an API server that has just recovered. A replica whose probe succeeds keeps reading until the assigned
+// readers have recovered.
 type scout struct {
-	replica string    // "" = the loss is too recent
-	until   time.Time // the end of its turn
+	replica  string    // empty if the failure is too recent to start a probe
+	deadline time.Time // when the next replica takes over
 }
 
-// attempts says how far the live replicas have got with one member cluster. The lists are sorted.
-type attempts struct {
-	reading []string // They have read it, and are not known to be worse than another.
-	synced  []string // They have a copy, of whatever age.
-	idle    []string
-	behind  bool // Some replica is known to be worse than another.
-	listing bool // Some replica is connected, and has no copy yet.
+// readProgress describes how far the live replicas have got in reading one member cluster. The lists are sorted.
+type readProgress struct {
+	reading    []string // replicas that have read the cluster and are not known to lag behind another replica
+	synced     []string // replicas that have a copy of the cluster, however old
+	idle       []string
+	anyBehind  bool // some replica is known to lag behind another
+	anyListing bool // some replica is connected but has no copy yet
 }
 
-// attemptsOf returns the attempts by cluster. unread is View.Unread.
-func attemptsOf(live map[string]Heartbeat, unread map[string]map[string]bool) map[string]attempts {
-	out := map[string]attempts{}
+// readProgressByCluster returns the read progress of each cluster. unread is View.Unread.
+func readProgressByCluster(live map[string]Heartbeat, unread map[string]map[string]bool) map[string]readProgress {
+	out := map[string]readProgress{}
 	for _, session := range slices.Sorted(maps.Keys(live)) {
 		b, replica := live[session], ReplicaOf(session)
 		for _, cluster := range b.Reads {
@@ -52,38 +53,39 @@ func attemptsOf(live map[string]Heartbeat, unread map[string]map[string]bool) ma
 			case c.Synced:
 				a.synced = append(a.synced, replica)
 			case !c.Disconnected:
-				a.listing = true
+				a.anyListing = true
 			}
-			a.behind = a.behind || unread[session][c.Name]
+			a.anyBehind = a.anyBehind || unread[session][c.Name]
 			out[c.Name] = a
 		}
 	}
 	return out
 }
 
-// nextScouts returns the scouts of the clusters that lack readers.
-func nextScouts(scouts map[string]scout, crews map[string]crew, all map[string]attempts,
+// nextProbes returns, for each cluster that lacks working readers, the replica that should probe it.
+func nextProbes(scouts map[string]scout, crews map[string]crew, all map[string]readProgress,
 	now time.Time) map[string]scout {
 	next := map[string]scout{}
 	for cluster, c := range crews {
 		a := all[cluster]
 		fails := func(replica string) bool { return !slices.Contains(a.reading, replica) }
 		s, known := scouts[cluster]
-		due := s.until
-		if a.listing || len(a.reading) > 0 && s.replica != "" { // A kind that fails for all is no reason to list often.
-			due = due.Add(listPatience)
+		due := s.deadline
+		// Probe less often: a kind may fail for every replica.
+		if a.anyListing || len(a.reading) > 0 && s.replica != "" {
+			due = due.Add(probeExtension)
 		}
 		switch {
 		case !fails(s.replica) && slices.ContainsFunc(slices.Concat(c.owners, c.standbys), fails):
-		case len(a.reading) >= readers, len(a.reading) > 0 && !a.behind:
+		case len(a.reading) >= readersPerCluster, len(a.reading) > 0 && !a.anyBehind:
 			continue
-		case !known && len(a.reading) == 0: // Changes wait meanwhile.
-			s.until = now.Add(scoutTurn / 5)
+		case !known && len(a.reading) == 0: // No replica reads the cluster, so its changes are blocked.
+			s.deadline = now.Add(probeDuration / 5)
 		case !known:
-			s.until = now.Add(scoutTurn)
+			s.deadline = now.Add(probeDuration)
 		case len(a.idle) > 0 && !now.Before(due):
 			after := slices.IndexFunc(a.idle, func(replica string) bool { return replica > s.replica })
-			s = scout{a.idle[max(after, 0)], now.Add(scoutTurn)}
+			s = scout{a.idle[max(after, 0)], now.Add(probeDuration)}
 		}
 		next[cluster] = s
 	}

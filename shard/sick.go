@@ -4,26 +4,26 @@ package shard
 
 import "time"
 
-// sickAfter is how long a session may apply nothing, although the leader has applied more, before its shards move.
-// While the group waits longer for slow replicas, such a session has as long as one that is silent.
+// sickAfter is how long a session may lag behind the leader without applying any log entry before its shards move.
+// While the group extends its timeout for slow replicas, a stalled session gets as much time as a silent session.
 const sickAfter = 4 * time.Second
 
-// sickSessions finds the live sessions whose stores stand still. Such a session cannot compile: it learns of references
-// from other shards, and of the identities of manifests, only through its store. Nor can it drain a shard, because it
-// never sees the new table.
+// sickSessions detects the live sessions whose stores have stalled. A stalled session cannot compile, because it learns
+// of references from other shards, and of the identities of manifests, only through its store. It cannot drain a shard
+// either, because it never sees the new shard table.
 type sickSessions struct {
-	behind map[string]progress // by session: since when it has been behind at one index
+	lagging map[string]applyProgress // by session: the index at which it lags behind the leader
 }
 
-// progress is the index at which a session stands.
-type progress struct {
+// applyProgress is the log index that a session has applied, and the time since which that index has not changed.
+type applyProgress struct {
 	applied uint64
-	at      time.Time // by the session's clock
+	since   time.Time // by the session's clock
 }
 
-// update takes the current heartbeats and the index that the leader has applied. It returns the sick sessions.
+// update takes the current heartbeats and the index that the leader has applied. It returns the unhealthy sessions.
 func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[string]bool {
-	behind, sick := map[string]progress{}, map[string]bool{}
+	behind, sick := map[string]applyProgress{}, map[string]bool{}
 	for session, b := range live {
 		if b.Report != nil && b.Report.Trouble != "" && !b.Slow {
 			sick[session] = true
@@ -31,15 +31,15 @@ func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[str
 		if b.Taken.IsZero() || b.Applied >= applied {
 			continue
 		}
-		last, known := s.behind[session]
+		last, known := s.lagging[session]
 		if !known || b.Applied != last.applied {
-			last = progress{b.Applied, b.Taken}
+			last = applyProgress{b.Applied, b.Taken}
 		}
 		behind[session] = last
-		if b.Taken.Sub(last.at) >= max(sickAfter, Silence+b.Grace) {
+		if b.Taken.Sub(last.since) >= max(sickAfter, Silence+b.Grace) {
 			sick[session] = true
 		}
 	}
-	s.behind = behind
+	s.lagging = behind
 	return sick
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// addTimes records in a proposal when it was made, and when the oldest event arrived that it may result from.
+// addTimes sets two timestamps in a proposal: when the proposal was made, and when the oldest event that may have
+// caused it arrived.
 func (c *Controller) addTimes(p *store.PutCommand, now time.Time) {
 	if c.level >= format.Timing {
 		p.Received, p.Proposed = cmp.Or(c.unproposed, now).UnixMicro(), now.UnixMicro()

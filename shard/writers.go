@@ -8,20 +8,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// A Writer is the session that writes to a member cluster: statuses, fleets and events.
+// A Writer is the session that writes statuses, fleets and events to a member cluster.
 type Writer struct {
 	Session string
-	// Epoch is that of the cluster's first shard, whose owner writes. Such a writer outlasts a change of leader.
+	// Epoch is the epoch of the cluster's first shard, if that shard's owner is the writer. The owner remains the
+	// writer when the leader changes.
 	Epoch uint64
-	// Leads means that the leader has named itself, for as long as it leads. Epoch then counts these occasions.
+	// Leads means that the leader has assigned itself, for as long as it leads. Epoch then counts the leader's
+	// self-assignments.
 	Leads bool `json:",omitempty"`
 }
 
-// writers holds the writers that a Leader has named.
+// writers holds the writers that a Leader has assigned.
 type writers struct {
-	named   map[string]Writer // by cluster; it is replaced, and never changed
-	own     uint64            // the last epoch under which this session has named itself
-	changed chan struct{}     // nil = nobody waits
+	named    map[string]Writer // by cluster; the map is replaced, never modified
+	ownEpoch uint64            // the epoch of this session's last self-assignment
+	changed  chan struct{}     // closed on a change; nil if nobody is waiting
 }
 
 // Writers returns the writers by cluster, and a channel that is closed when they change. The map must not be modified.
@@ -34,8 +36,9 @@ func (l *Leader) Writers() (map[string]Writer, <-chan struct{}) {
 	return l.writers.named, l.writers.changed
 }
 
-// nameWriters names the owner of the first shard for each cluster that has a crew, or that the leader reads worse than
-// another replica (unread). For all other clusters, and below format.Writers, the leader names itself.
+// nameWriters assigns a writer to each cluster. The owner of the first shard becomes the writer if the cluster has
+// assigned readers, or if another replica reads the cluster better than the leader does (unread). For all other
+// clusters, and below format.Writers, the leader assigns itself.
 func (l *Leader) nameWriters(unread map[string]bool) {
 	owners, crewed := map[string]Writer{}, map[string]bool{}
 	if l.Watched != nil {
@@ -56,14 +59,14 @@ func (l *Leader) nameWriters(unread map[string]bool) {
 	next := make(map[string]Writer, len(owners))
 	for cluster, owner := range owners {
 		switch before := l.writers.named[cluster]; {
-		case delegates && crewed[cluster] && owner.Session == "": // Nothing of it is compiled yet.
+		case delegates && crewed[cluster] && owner.Session == "": // Nothing in the cluster is compiled yet.
 		case delegates && (crewed[cluster] || unread[cluster] && owner.Session != "" && owner.Session != l.Session):
 			next[cluster] = owner
 		case before.Leads:
 			next[cluster] = before
 		default:
-			l.writers.own++
-			next[cluster] = Writer{Session: l.Session, Epoch: l.writers.own, Leads: true}
+			l.writers.ownEpoch++
+			next[cluster] = Writer{Session: l.Session, Epoch: l.writers.ownEpoch, Leads: true}
 		}
 	}
 	if maps.Equal(next, l.writers.named) {

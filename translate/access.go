@@ -16,25 +16,26 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// kindAccess is the kind of the policy that says who may send requests, and how often. It fails closed: see closed.go.
+// kindAccess is the kind of the policy that controls who may send requests, and how often. An AccessPolicy fails
+// closed: see closed.go.
 const kindAccess = policyv1.KindAccess
 
-// reasonInvalidPolicy is the reason of an object that answers 500 because of its AccessPolicy.
+// reasonInvalidPolicy is the condition reason for an object that responds with 500 because of its AccessPolicy.
 const reasonInvalidPolicy = "InvalidPolicy"
 
-// guard compiles an AccessPolicy, once for each unit.
-func (v *view) guard(p *attach.Policy) guarded {
+// compileAccess compiles an AccessPolicy, and caches the result for the current unit.
+func (v *view) compileAccess(p *attach.Policy) guarded {
 	if g, known := v.guards[p]; known {
 		return g
 	}
 	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
-		Objects: objectsOf{v, p.Object}, MAC: v.c.cfg.Version, Loopback: !v.c.cfg.SlicesFollow,
-		Allows: v.c.cfg.Allows, Reports: v.reports(p)}
+		Objects: policyResolver{v, p.Object}, MAC: v.c.cfg.Version, AllowLoopback: !v.c.cfg.SlicesFollow,
+		Allows: v.c.cfg.Allows, ReportOnly: v.isReportOnly(p)}
 	g.Compile()
 	if p.Unreadable != "" {
 		g.Problems = []record.Problem{unreadableProblem(p)}
 	}
-	out := weigh(v.assume(g))
+	out := withRegexCost(v.withAssumedSettings(g))
 	if v.guards == nil {
 		v.guards = map[*attach.Policy]guarded{}
 	}
@@ -42,11 +43,11 @@ func (v *view) guard(p *attach.Policy) guarded {
 	return out
 }
 
-// attachGuard returns an AccessPolicy as the record of its target lists it, without its stages.
-func attachGuard(g *feature.Guard, section string) record.Attached {
+// accessEntry returns the entry for an AccessPolicy in its target's record, without the filter configurations (Stages).
+func accessEntry(g *feature.Guard, section string) record.Attached {
 	out := record.Attached{Policy: g.Policy, Section: section, Settings: g.Settings, Guard: &record.Guard{}}
-	out.Guard.Reports = g.Reports
-	if g.Reports && len(g.Problems) > 0 {
+	out.Guard.Reports = g.ReportOnly
+	if g.ReportOnly && len(g.Problems) > 0 {
 		out.Guard.Idle = "it is invalid, so it reports nothing: " + g.Problems[0].Message
 		return out
 	}
@@ -57,18 +58,18 @@ func attachGuard(g *feature.Guard, section string) record.Attached {
 		return out
 	}
 	out.Guard.Digest, out.Guard.Addresses, out.Guard.Refs = g.Digest(), g.Addresses, g.Refs
-	out.Guard.Authenticates = g.Spec.Authentication != nil && !g.Reports
+	out.Guard.Authenticates = g.Spec.Authentication != nil && !g.ReportOnly
 	out.Guard.Rules, out.Guard.Anonymous = g.Rules, g.Anonymous
 	out.Guard.Exceptions, out.Guard.Limits, out.Guard.Trial = g.Exceptions, g.Limits, g.Trial
-	out.Guard.Steps, out.Guard.Quota = len(g.Stages), g.Quota != nil
+	out.Guard.Steps, out.Guard.Quota = len(g.Stages), g.GlobalLimits != nil
 	out.Guard.Headers = g.Headers
 	out.Guard.CountsAddresses = g.Allows(format.ClientAddresses) && slices.ContainsFunc(g.Spec.RateLimits,
 		func(l policyv1.RateLimit) bool { return value(l.By).Type == policyv1.ByAddress })
 	return out
 }
 
-// accessVersion identifies what an AccessPolicy asks for. It does not depend on the objects that the policy refers to,
-// so it is known while these are still being read.
+// accessVersion returns an identifier for the spec of an AccessPolicy. It does not depend on the objects that the
+// policy refers to, so it is known even while those objects are still being read.
 func accessVersion(p *attach.Policy) string {
 	spec := *specOf[policyv1.AccessPolicySpec](p)
 	spec.TargetRefs = nil
@@ -76,11 +77,11 @@ func accessVersion(p *attach.Policy) string {
 }
 
 func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
-	problems := v.guard(p).Problems
-	out.Problems = slices.Concat(out.Problems, problems, v.guard(p).Skipped, uncounted(v, p))
-	if len(problems) > 0 && !slices.ContainsFunc(problems, isRefusal) {
+	problems := v.compileAccess(p).Problems
+	out.Problems = slices.Concat(out.Problems, problems, v.compileAccess(p).Warnings, missingRateLimitService(v, p))
+	if len(problems) > 0 && !slices.ContainsFunc(problems, blocksAcceptance) {
 		result := "nobody may enter its targets"
-		if v.reports(p) {
+		if v.isReportOnly(p) {
 			result = "it reports nothing"
 		}
 		refusal := accepted(string(gatewayv1.PolicyReasonInvalid),
@@ -91,7 +92,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 	describeGlobal(v, p, out)
 }
 
-func isRefusal(p record.Problem) bool {
+func blocksAcceptance(p record.Problem) bool {
 	return p.Condition == string(gatewayv1.PolicyConditionAccepted)
 }
 
@@ -99,32 +100,34 @@ func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Prob
 	if t.Group != gatewayv1.GroupName {
 		return attach.NotFound("target %s is no Gateway, ListenerSet or route: name one of these", t)
 	}
-	problem := absentSection(v, p.Object.Namespace, t)
-	if problem != nil && v.closesStrays(t) && v.refusesSome(p) && absentTarget(v, p.Object.Namespace, t) == nil {
+	problem := checkSectionExists(v, p.Object.Namespace, t)
+	if problem != nil && v.checksMissingSections(t) && v.mayDeny(p) && absentTarget(v, p.Object.Namespace, t) == nil {
 		problem.Message += "; until then, its parts without an AccessPolicy of their own admit nobody"
 		problem.Code = record.CodeSectionNotFound
 	}
 	return problem
 }
 
-// credentialsOf returns the AccessPolicy that a secret record is compiled from; ok is false for a TLS secret.
+// credentialsOf returns the name of the AccessPolicy that a secret record is compiled from. ok is false for a TLS
+// secret.
 func credentialsOf(k record.Key) (policy string, ok bool) {
 	rest, ok := strings.CutPrefix(k.Name, kindAccess+":")
 	policy, _, _ = strings.Cut(rest, ":")
 	return policy, ok
 }
 
-// plainCredentials returns the secret for a part of an AccessPolicy's credentials, or why there is none.
+// plainCredentials returns the unencrypted Envoy secret for one part of an AccessPolicy's credentials, or the reason
+// why there is no secret.
 func plainCredentials(v *view, k record.Key, policy string) (plain []byte, reason string) {
 	if p := fact[attach.Policy](v, kindAccess, k.Namespace, policy); p != nil {
-		if data, ok := v.guard(p).Secrets[k]; ok {
+		if data, ok := v.compileAccess(p).Secrets[k]; ok {
 			return mustBytes(envoy.GenericSecret(secretName(k), data), nil), ""
 		}
 	}
 	return nil, "cannot be compiled: see the status of the policy"
 }
 
-// refsOfPolicies returns the records that attached policies need.
+// refsOfPolicies returns the keys of the records that the attached policies depend on.
 func refsOfPolicies(policies []record.Attached) (out []record.Key) {
 	for _, a := range policies {
 		if a.Guard == nil {

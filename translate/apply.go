@@ -29,26 +29,29 @@ func (c *Compiler) Apply(events []event.Event) Output {
 	return out
 }
 
-// eventClass says what an event means to the compiler.
+// eventClass determines how the compiler handles an event.
 type eventClass int
 
 const (
-	// eventNotBorrowed is about an object that the compiler looks up when a unit reads it, and that no unit reads.
+	// eventNotBorrowed is an event for an object that the compiler looks up on demand, and that no unit currently
+	// reads.
 	eventNotBorrowed eventClass = iota
-	// eventUndecodable has a compact form that cannot be unpacked, which makes the object unknown.
+	// eventUndecodable is an event whose compact form cannot be unpacked. The object then counts as unknown.
 	eventUndecodable
-	// eventUnknown says that the object may or may not exist. setUnknown has recorded that for the whole batch.
+	// eventUnknown is an event for an object that may or may not exist. setUnknown has already recorded these events
+	// for the whole batch.
 	eventUnknown
-	// eventUnreadable has a stand-in for the object, whose last readable version stays in use.
+	// eventUnreadable is an event that carries a placeholder for an unreadable object. The last readable version stays
+	// in use.
 	eventUnreadable
-	// eventUnusedSlice has an EndpointSlice of a Service whose slices no unit reads.
+	// eventUnusedSlice is an event for an EndpointSlice of a Service whose slices no unit reads.
 	eventUnusedSlice
 	// eventChange creates, updates or deletes an object.
 	eventChange
 )
 
-// classify returns the class of an event, and the event with its object unpacked if the class needs that. It changes
-// nothing. Events are unpacked one by one, to limit the peak of memory.
+// classify returns the class of an event, and the event itself, unpacked if the class requires it. It does not modify
+// the compiler. Events are unpacked one at a time to limit peak memory use.
 func (c *Compiler) classify(e event.Event) (eventClass, event.Event) {
 	if c.mustBorrow(input{e.Kind, e.Namespace, e.Name}) {
 		return eventNotBorrowed, e
@@ -65,7 +68,8 @@ func (c *Compiler) classify(e event.Event) (eventClass, event.Event) {
 		e.Namespace = ""
 	}
 	kind := kinds.Named(e.Kind)
-	hasTargets := kind.Is(kinds.Policy) && kind.Record != "" // Its stand-in still has the targets, and gets a status.
+	// A policy's placeholder keeps its targets and gets a status.
+	hasTargets := kind.Is(kinds.Policy) && kind.Record != ""
 	switch {
 	case e.Unreadable() != "" && !hasTargets:
 		return eventUnreadable, e
@@ -87,19 +91,19 @@ func (c *Compiler) applyEvent(e event.Event, dirty map[record.Key]struct{}) {
 	switch class {
 	case eventUndecodable:
 		c.unknown[input{e.Kind, e.Namespace, e.Name}] = true
-	case eventUnknown: // The object's fact, if it has one, stays.
+	case eventUnknown: // Keep the object's fact, if there is one.
 	case eventUnreadable:
 		c.setUnreadable(e, dirty)
 	case eventUnusedSlice:
-		e.Object = nil // The slice counts as deleted, because it may have left a Service that is used.
+		e.Object = nil // Treat the slice as deleted, because it may have moved away from a Service that is in use.
 		c.applyChange(e, dirty)
 	case eventChange:
 		c.applyChange(e, dirty)
 	}
 }
 
-// applyChange stores or deletes the fact of an object. It marks the units that read the fact, and the object's own unit
-// if that is new.
+// applyChange stores or deletes the fact of an object. It marks as dirty the units that read the fact, and the object's
+// own unit if that unit is new.
 func (c *Compiler) applyChange(e event.Event, dirty map[record.Key]struct{}) {
 	c.clearUnreadable(input{e.Kind, e.Namespace, e.Name}, dirty)
 	changed := c.setFacts(e)
@@ -109,7 +113,7 @@ func (c *Compiler) applyChange(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// markReaders marks the units that read any of some inputs.
+// markReaders marks as dirty the units that read any of the inputs.
 func (c *Compiler) markReaders(inputs []input, dirty map[record.Key]struct{}) {
 	for _, in := range inputs {
 		for k := range c.readers[in].All() {

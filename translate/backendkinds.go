@@ -10,19 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// backendKind is the code for one row of the table in package backendref.
+// backendKind holds the functions that handle one kind of backend. Package backendref lists the kinds.
 type backendKind struct {
-	// check returns the problem of a permitted reference, nil = it is valid. port is nil if the reference names none.
+	// check validates a permitted reference, and returns its problem or nil. port is nil if the reference has no port.
 	check func(v *view, to referent, port *gatewayv1.PortNumber, consumer string) *record.Problem
 	// cluster compiles the Envoy cluster, and marks the record Missing if the backend cannot be used. It may add
-	// settings to the entries of policies.
+	// settings to the elements of policies.
 	cluster func(v *view, k record.Key, policies []record.Attached) compiled
 	// endpoints compiles the load assignment.
 	endpoints func(v *view, k record.Key) compiled
-	// kept is like endpoints for a backend that is kept, given its committed endpoints. If ok is false, the result of
-	// endpoints counts.
-	kept func(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool)
-	// status compiles the policy record of an object, nil = the kind has no status.
+	// keptEndpoints replaces endpoints while KeepBackends is on. stored holds the committed endpoints. If ok is false,
+	// the caller falls back to endpoints.
+	keptEndpoints func(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool)
+	// status compiles the policy record that carries the object's status. It is nil if the kind has no status.
 	status func(v *view, namespace, name string) record.Policy
 }
 
@@ -33,8 +33,8 @@ var backendKinds = map[string]backendKind{
 	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
 }
 
-// codeOfBackend returns the code for the kind of a backend. A kind that only a later release knows is compiled as a
-// Service, which cannot exist, because the kind is a part of its name (see serviceOfKey).
+// codeOfBackend returns the functions that handle a backend's kind. A kind that only a later release knows is compiled
+// as a Service. That Service cannot exist, because its name includes the kind (see serviceOfKey).
 func codeOfBackend(k record.Key) backendKind {
 	if code, ok := backendKinds[backendObject(k).kind]; ok {
 		return code
@@ -42,10 +42,10 @@ func codeOfBackend(k record.Key) backendKind {
 	return backendKinds[backendref.Service.Name]
 }
 
-// kindOfBackend returns the row of the kind of a backend.
+// kindOfBackend returns the description of a backend's kind.
 func kindOfBackend(k record.Key) *backendref.Kind { return backendref.Named(nameOfBackend(k).Kind) }
 
-// mayTarget reports whether a target is a backend that a kind of policy may target.
+// mayTarget reports whether t is a backend that the given kind of policy may target.
 func mayTarget(policy string, t attach.Target) bool {
 	kind, _ := backendref.Find(t.Group, t.Kind)
 	return kind.Policies[policy] == backendref.Yes
@@ -79,10 +79,11 @@ func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRefe
 	return to.key(record.KindBackend, backendName(kind, to.name, int32(value(ref.Port)), consumer).String()), nil
 }
 
-// compileCluster compiles the Envoy cluster of a backend. It refuses a use that the kind of the backend cannot serve.
+// compileCluster compiles the Envoy cluster of a backend. It marks the backend as missing if its kind does not support
+// the requested use.
 func compileCluster(v *view, k record.Key, policies []record.Attached) compiled {
 	out, name := codeOfBackend(k).cluster(v, k, policies), nameOfBackend(k)
-	why := backendref.Named(name.Kind).Refusals[name.Use()]
+	why := backendref.Named(name.Kind).WhyUnusable[name.Use()]
 	if why == "" || out.value.(record.Backend).Missing {
 		return out
 	}

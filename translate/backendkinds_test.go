@@ -21,7 +21,7 @@ func TestEveryKindOfBackendHasCode(t *testing.T) {
 		gatewayv1.BackendObjectReference{Kind: new(gatewayv1.Kind("Bucket"))}, consumerAuto)
 	for _, k := range backendref.All() {
 		code := backendKinds[k.Name]
-		if code.check == nil || code.cluster == nil || code.endpoints == nil || code.kept == nil {
+		if code.check == nil || code.cluster == nil || code.endpoints == nil || code.keptEndpoints == nil {
 			t.Errorf("%s lacks a function in backendKinds", k.Name)
 		}
 		if has := code.status != nil; has != (k.HasStatus == backendref.Yes) {

@@ -12,17 +12,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The backend fields of a TrafficPolicy are settings of an Envoy cluster. A rule that has some therefore needs a
-// variant of its backend. The variant's name lists the policies before the consumer, as in
-// "web/80/shop:of-route/shop:of-rule:rule/auto", because the shard that compiles it knows only that name. The name
-// stays the same while the policies are edited.
+// The backend fields of a TrafficPolicy are settings of an Envoy cluster. A rule whose policies set backend fields
+// therefore needs its own variant of the backend. The shard that compiles the variant knows only its name, so the name
+// lists the policies before the consumer, as in "web/80/shop:of-route/shop:of-rule:rule/auto". Editing the policies
+// does not change the name.
 
 // backendSettings compiles the backend fields of a TrafficPolicy.
 func backendSettings(p *attach.Policy) ([]record.Setting, []record.Problem) {
-	return feature.Backend(backendSpec(p))
+	return feature.CompileBackend(backendSpec(p))
 }
 
-// variant returns the backend with the settings of the rule's policies.
+// variant returns the key of the backend variant that has the settings of the rule's policies.
 func (r *ruleCompiler) variant(backend record.Key) record.Key {
 	plain := nameOfBackend(backend)
 	name := plain
@@ -38,13 +38,14 @@ func (r *ruleCompiler) variant(backend record.Key) record.Key {
 		return backend
 	}
 	if kindOfBackend(backend).Endpoints == backendref.FromSelector {
-		r.use(backend) // its pods are looked up only while one of record.Pods.Backends is referred to
+		r.use(backend) // The pods are looked up only while something refers to one of record.Pods.Backends.
 	}
 	backend.Name = name.String()
 	return backend
 }
 
-// noteNotTaken records the settings of the rule's policies that a ServiceImport with some weight does not take.
+// noteNotTaken adds a notice for each setting of the rule's policies that a ServiceImport ignores. It skips a backend
+// with weight 0.
 func (r *ruleCompiler) noteNotTaken(backend record.Key, weight uint32) {
 	if weight == 0 || !r.view.c.cfg.Allows(format.Notices) {
 		return
@@ -71,8 +72,8 @@ func settingsFor(backend record.Key, p *attach.Policy) []record.Setting {
 	return slices.DeleteFunc(all, func(s record.Setting) bool { return !backend.Takes(s.Field) })
 }
 
-// backendPolicies returns the TrafficPolicies of a backend, the most specific one last: the policies of the route and
-// the rule, and then the policies of the backend's object and its port.
+// backendPolicies returns the TrafficPolicies of a backend from least to most specific: the policies of the route, the
+// rule, the backend's object, and its port.
 func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 	if !v.c.cfg.Allows(format.Policies) {
 		return nil
@@ -101,7 +102,8 @@ func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 	return out
 }
 
-// gatewayDefaults returns the backend settings that a policy gives all backends of a Gateway, if that is its target.
+// gatewayDefaults returns the backend settings that a policy gives to all backends of a Gateway. It returns nil unless
+// t is a whole Gateway.
 func gatewayDefaults(p *attach.Policy, t attach.Target) (out []record.Setting) {
 	if isGateway(t) && t.Section == "" {
 		out, _ = backendSettings(p)
@@ -111,18 +113,18 @@ func gatewayDefaults(p *attach.Policy, t attach.Target) (out []record.Setting) {
 
 // misplacedFields returns a problem for each target on which some fields of a policy have no effect.
 func misplacedFields(p *attach.Policy, effects []feature.Effect) (out []record.Problem) {
-	var ofRequests, ofBackends []string
+	var requestFields, backendFields []string
 	for _, e := range effects {
-		ofRequests = append(ofRequests, e.Field)
+		requestFields = append(requestFields, e.Field)
 	}
 	settings, _ := backendSettings(p)
 	for _, s := range settings {
-		ofBackends = append(ofBackends, s.Field)
+		backendFields = append(backendFields, s.Field)
 	}
 	for _, t := range p.Targets {
-		fields, instead := ofRequests, "a route or a Gateway"
-		if t.Kind == "ListenerSet" || isGateway(t) && t.Section != "" { // all listeners share a backend's cluster
-			fields, instead = ofBackends, "a Service, a route or a whole Gateway"
+		fields, instead := requestFields, "a route or a Gateway"
+		if t.Kind == "ListenerSet" || isGateway(t) && t.Section != "" { // All listeners share a backend's cluster.
+			fields, instead = backendFields, "a Service, a route or a whole Gateway"
 		} else if backendOfTarget(t) == "" {
 			continue
 		}

@@ -15,21 +15,21 @@ import (
 // kindBackendTLS is the kind of the policy that makes proxies speak TLS to a Service (GEP-1897).
 const kindBackendTLS = "BackendTLSPolicy"
 
-// backendTLS returns how to speak TLS with a port of a Service, or nil for plaintext. refused means that the effective
-// policy is invalid: the port then receives no traffic, rather than plaintext.
+// backendTLS returns the TLS settings for connections to a Service port, or nil for plaintext. refused means that the
+// effective policy is invalid. The port then receives no traffic, rather than plaintext traffic.
 func backendTLS(v *view, namespace, service string, port servicePort) (_ *record.BackendTLS, refused bool) {
 	target := attach.Target{Kind: "Service", Name: service, Section: port.name}
 	p := v.candidates(kindBackendTLS, namespace, target).Effective(target)
 	if p == nil {
 		return nil, false
 	}
-	tls, problems := policyTLS(v, p)
+	tls, problems := compileBackendTLS(v, p)
 	return tls, slices.ContainsFunc(problems, func(p record.Problem) bool { return p.Condition == "Accepted" })
 }
 
-// policyTLS reads a policy, and returns its problems. A problem with the condition Accepted means that the policy
-// cannot be applied at all.
-func policyTLS(v *view, p *attach.Policy) (*record.BackendTLS, []record.Problem) {
+// compileBackendTLS compiles a BackendTLSPolicy, and returns its problems. A problem with the condition Accepted means
+// that the policy cannot be applied at all.
+func compileBackendTLS(v *view, p *attach.Policy) (*record.BackendTLS, []record.Problem) {
 	spec := specOf[gatewayv1.BackendTLSPolicySpec](p)
 	out, problems := readValidation(v, p.Object.Namespace, &spec.Validation)
 	if len(spec.Options) > 0 {
@@ -39,11 +39,12 @@ func policyTLS(v *view, p *attach.Policy) (*record.BackendTLS, []record.Problem)
 	return out, problems
 }
 
-// readValidation reads how to validate a backend's certificate. References are resolved in the given namespace.
+// readValidation reads the settings for validating a backend's certificate. It resolves references in the given
+// namespace.
 func readValidation(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation) (*record.BackendTLS,
 	[]record.Problem) {
 	out := &record.BackendTLS{ServerName: string(in.Hostname)}
-	problems := readTrust(v, namespace, in, out)
+	problems := readTrustedCAs(v, namespace, in, out)
 	if !preciseHostname(out.ServerName) {
 		problems = append(problems, accepted("Invalid", fmt.Sprintf("validation.hostname %q is not a DNS name: "+
 			"correct it",
@@ -67,9 +68,9 @@ func preciseHostname(h string) bool {
 	return len(h) <= 253 && hostname.MatchString(h) && !strings.HasPrefix(h, "*")
 }
 
-// readTrust reads the trusted authorities into out. It omits references that cannot be used. If none remains, no
-// certificate can be validated, which is a problem of its own.
-func readTrust(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation,
+// readTrustedCAs reads the trusted CA certificates into out. It omits references that cannot be used. If no reference
+// remains, it reports an additional problem, because no certificate can be validated.
+func readTrustedCAs(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation,
 	out *record.BackendTLS) (problems []record.Problem) {
 	if len(in.CACertificateRefs) == 0 {
 		switch known := value(in.WellKnownCACertificates); known {
@@ -112,7 +113,7 @@ func readTrust(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidati
 }
 
 func describeTLS(v *view, p *attach.Policy, out *record.Policy) {
-	_, problems := policyTLS(v, p)
+	_, problems := compileBackendTLS(v, p)
 	out.Problems = append(out.Problems, problems...)
 }
 
@@ -121,18 +122,18 @@ func refuseTLSTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem
 		return attach.NotFound("target %s is not a core Service: name a Service", t.Name)
 	}
 	service := fact[serviceFact](v, "Service", p.Object.Namespace, t.Name)
-	switch ports := service.named(t.Section); {
+	switch ports := service.portsNamed(t.Section); {
 	case service != nil && t.Section != "" && len(ports) == 0:
 		return attach.NotFound("Service %s has no port named %s: correct sectionName", t.Name, t.Section)
 	case len(ports) > 0 && !slices.ContainsFunc(ports, func(p servicePort) bool { return p.protocol != "UDP" }):
-		return attach.Refusal(gatewayv1.PolicyReasonInvalid,
+		return attach.NotAccepted(gatewayv1.PolicyReasonInvalid,
 			"Service %s has only UDP ports there, and TLS requires TCP: name a TCP port", t.Name)
 	}
 	return nil
 }
 
-// named returns the ports with a name, or all ports if name is "".
-func (f *serviceFact) named(name string) []servicePort {
+// portsNamed returns the ports with the given name, or all ports if name is empty.
+func (f *serviceFact) portsNamed(name string) []servicePort {
 	if f == nil {
 		return nil
 	}

@@ -9,21 +9,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// Every tenant has a Service and a ListenerSet, and routes of other namespaces may refer to them, but few do. Instead
-// of holding those of all shards, a compiler borrows one when a unit reads it (Config.Lookup), and follows its events
-// until no unit reads it any more. With Config.Slices, it does the same with all Services and EndpointSlices.
+// Every tenant has a Service and a ListenerSet. Routes in other namespaces may refer to these objects, but few do. So a
+// compiler does not hold the Services and ListenerSets of all shards. It "borrows" an object: it looks the object up
+// when a unit reads it (Config.Lookup), and follows the object's events until no unit reads it any more. With
+// Config.Slices, the compiler borrows all Services and EndpointSlices in this way.
 
-// Borrowed reports whether a compiler with Config.Lookup looks up objects of a kind that belong to other shards.
+// Borrowed reports whether a compiler with Config.Lookup looks up objects of this kind on demand when they belong to
+// other shards.
 func Borrowed(kind string) bool { return kind == "Service" || kind == "ListenerSet" }
 
-// mustBorrow reports whether the compiler has to look an object up before it can use it, or its events.
+// mustBorrow reports whether the compiler must look an object up before it can use the object or its events.
 func (c *Compiler) mustBorrow(object input) bool {
 	return c.cfg.Lookup != nil && Borrowed(object.kind) && !c.borrowed[object] &&
 		(c.cfg.Slices != nil && object.kind == "Service" || !c.cfg.Owns(object.namespace))
 }
 
-// AlwaysBorrowed reports whether a compiler with Config.Slices looks up all objects of a kind. It needs no events of
-// those that exist before it starts.
+// AlwaysBorrowed reports whether a compiler with Config.Slices looks up all objects of this kind on demand. The
+// compiler then needs no events for the objects that exist before it starts.
 func AlwaysBorrowed(kind string) bool { return kind == "Service" || kind == "EndpointSlice" }
 
 // isUnusedSlice reports whether an object is an EndpointSlice of a Service whose slices no unit reads.
@@ -32,8 +34,9 @@ func (c *Compiler) isUnusedSlice(o event.Object) bool {
 	return ok && c.cfg.Slices != nil && !c.borrowed[input{inputSlices, s.Namespace, serviceOfSlice(s)}]
 }
 
-// borrowSlices fills a set of EndpointSlices, unless the compiler has it. A slice may be newer than the last event. If
-// it has come from another set, it stays there until its event tells the readers of that set.
+// borrowSlices looks up the EndpointSlices of a Service, unless the compiler already has that set. A slice may be newer
+// than the last event. If the slice has moved here from another set, it also stays in the old set until its event
+// notifies that set's readers.
 func (c *Compiler) borrowSlices(set input) {
 	if c.cfg.Slices == nil || c.borrowed[set] || !c.cfg.Owns(set.namespace) {
 		return
@@ -50,7 +53,7 @@ func (c *Compiler) borrowSlices(set input) {
 	}
 }
 
-func (c *Compiler) giveBackSlices(set input) {
+func (c *Compiler) releaseSlices(set input) {
 	for name := range c.sets[set] {
 		object := input{"EndpointSlice", set.namespace, name}
 		c.inSets[object] = slices.DeleteFunc(c.inSets[object], func(in input) bool { return in == set })
@@ -61,7 +64,7 @@ func (c *Compiler) giveBackSlices(set input) {
 	delete(c.sets, set)
 }
 
-// find returns the fact of an object, which it borrows if necessary.
+// find returns the fact of an object, and looks the object up first if necessary.
 func (c *Compiler) find(object input) (any, bool) {
 	if c.mustBorrow(object) {
 		c.borrow(object)
@@ -88,14 +91,14 @@ func (c *Compiler) borrow(object input) {
 	c.facts[object] = factOf(object.kind, o)
 }
 
-// giveBack forgets the object of an input that has lost its last reader, if it is borrowed. Units read a borrowed
-// object through only one input: a Service as a whole, and the ports of a ListenerSet.
+// giveBack forgets a borrowed object after its input has lost its last reader. Units read each borrowed object through
+// only one input: the whole object for a Service, and the ports for a ListenerSet.
 func (c *Compiler) giveBack(in input) {
 	in.kind = strings.TrimSuffix(in.kind, inputPorts)
 	if c.borrowed[in] {
 		delete(c.borrowed, in)
 		delete(c.facts, in)
 		delete(c.unreadable, in)
-		c.giveBackSlices(in)
+		c.releaseSlices(in)
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The compiler gives problems their codes and causes at every format level. atLevel removes them again from the records
-// of a group that is below format.Causes.
+// The compiler sets the codes and causes of problems at every format level. If the group is below format.Causes,
+// atLevel removes them from the records again.
 
-// blame returns a problem whose cause is an object that the unit has read: either the object is missing, or the unit
-// cannot use it.
+// blame returns p with its cause set to an object that the unit has read. The problem's code says whether the object is
+// missing or invalid.
 func (v *view) blame(p record.Problem, cause record.Cause) record.Problem {
 	if v.read(input{cause.Kind, cause.Namespace, cause.Name}) == nil {
 		cause.Part = ""
@@ -26,16 +26,17 @@ func (v *view) blame(p record.Problem, cause record.Cause) record.Problem {
 	return p.CausedBy(record.CodeReferentInvalid, cause)
 }
 
-// Findings with the same cause are listed as one, so a problem that only one use of an object has names that use in the
-// part of its cause. These names are stored: never change one.
+// useParts maps each use of a backend to a value for record.Cause.Part. Findings with the same cause are grouped, so a
+// problem that affects only one use of an object names that use in its cause. These values are stored: never change
+// them.
 var useParts = map[backendref.Use]string{backendref.UseHTTP: "HTTP", backendref.UseGRPC: "gRPC",
 	backendref.UseTCP: "TCP", backendref.UseUDP: "UDP", backendref.UseMirror: "RequestMirror",
 	backendref.UseExternalAuth: "ExternalAuth", backendref.UseForwardAuth: "forward"}
 
-// portPart returns the part of a cause for one use of a port.
+// portPart returns the record.Cause.Part for one use of a port.
 func portPart(port int32, use backendref.Use) string { return fmt.Sprint(port, "/", useParts[use]) }
 
-// authoritiesCause returns an object as the cause of a problem with its CA certificates.
+// authoritiesCause returns the cause for a problem with the CA certificates in an object.
 func authoritiesCause(kind, namespace, name string) record.Cause {
 	cause := record.Cause{Kind: kind, Namespace: namespace, Name: name}
 	if kind != kindTrustBundle {
@@ -44,16 +45,16 @@ func authoritiesCause(kind, namespace, name string) record.Cause {
 	return cause
 }
 
-// causedError is an error that another object causes.
+// causedError is an error that is caused by another object.
 type causedError struct {
 	error
 	code  string
 	cause record.Cause
 }
 
-// withCauseOf returns a problem with the code and the cause of an error, if the error has any.
+// withCauseOf returns p with the code and the cause of err, if err has them.
 func withCauseOf(p record.Problem, err error) record.Problem {
-	if u, ok := errors.AsType[*feature.Unresolved](err); ok {
+	if u, ok := errors.AsType[*feature.UnresolvedError](err); ok {
 		return p.CausedBy(u.Code, u.Cause)
 	}
 	if c, ok := errors.AsType[causedError](err); ok {
@@ -62,8 +63,8 @@ func withCauseOf(p record.Problem, err error) record.Problem {
 	return p
 }
 
-// withoutCauses returns the value of a record without the fields of problems that format.Causes has added. It clears
-// them in place in the lists and pointers of the value, which belong to the unit.
+// withoutCauses returns a record's value without the problem fields that format.Causes introduced. It modifies the
+// value's slices and pointers in place, which is safe because they belong to the unit.
 func withoutCauses(value any) any {
 	if value == nil {
 		return nil

@@ -16,16 +16,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Whatever restricts access claims its requests before its validity is judged. This file decides that from the spec
-// alone, and makes the claims of what cannot be compiled. Assembly has the other half: see assemble/claims.go.
+// An object that restricts access reserves its matches even if it is invalid, so that its requests never reach a less
+// restrictive route. This file decides from the spec alone whether an object restricts access, and builds the
+// reservations ("claims") for the parts that cannot be compiled. assemble/claims.go serves the reservations.
 
-// restricts reports whether the rule is meant to keep some of its requests from the backends.
-func (r *ruleCompiler) restricts() bool {
+// restrictsAccess reports whether the rule is meant to keep some of its requests from reaching the backends.
+func (r *ruleCompiler) restrictsAccess() bool {
 	filters := filtersOf(r.rule)
 	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil }) ||
 		slices.ContainsFunc(r.rule.BackendRefs, func(b gatewayv1.HTTPBackendRef) bool { return weight(b.Weight) > 0 })
-	return !leads || r.policies.stray[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
-		slices.ContainsFunc(r.policies.access[r.index], func(a applied) bool { return r.view.refusesSome(a.Policy) })
+	return !leads || r.policies.missingSections[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
+		slices.ContainsFunc(r.policies.access[r.index], func(a appliedPolicy) bool { return r.view.mayDeny(a.Policy) })
 }
 
 // filtersOf returns the filters of a rule and of its backends.
@@ -37,30 +38,32 @@ func filtersOf(rule *gatewayv1.HTTPRouteRule) []gatewayv1.HTTPRouteFilter {
 	return out
 }
 
-// mayRestrict reports whether a filter may refuse requests. An AccessPolicy that only reports refuses none.
+// mayRestrict reports whether a filter may deny requests. An AccessPolicy in Report mode never denies a request.
 func (r *ruleCompiler) mayRestrict(f gatewayv1.HTTPRouteFilter) bool {
-	if filterkind.Names(&f, kindAccess) && r.view.namesReport(r.spec.object.Namespace, string(f.ExtensionRef.Name)) {
+	if filterkind.RefersToKind(&f, kindAccess) &&
+		r.view.namesReportOnlyPolicy(r.spec.object.Namespace, string(f.ExtensionRef.Name)) {
 		return false
 	}
 	return r.view.filterSpec(r.spec.object, &f).Kind().MayRestrict()
 }
 
-// refusesSome reports whether an AccessPolicy is meant to refuse any request.
-func (v *view) refusesSome(p *attach.Policy) bool {
-	return !specOf[policyv1.AccessPolicySpec](p).Public && !v.reports(p)
+// mayDeny reports whether an AccessPolicy is meant to deny any requests.
+func (v *view) mayDeny(p *attach.Policy) bool {
+	return !specOf[policyv1.AccessPolicySpec](p).Public && !v.isReportOnly(p)
 }
 
-// claim returns what is served in place of a match that Envoy cannot express: nothing, unless the rule restricts
-// access.
+// claim returns the replacement for a match that Envoy cannot express. If the rule restricts access, the replacement
+// reserves the match's requests and responds with 500. Otherwise claim returns nil.
 func (r *ruleCompiler) claim(base record.Match, match *routev3.RouteMatch) []record.Match {
-	if !r.restricts() {
+	if !r.restrictsAccess() {
 		return nil
 	}
 	r.refuse("UnsupportedValue", "the rule restricts access, so all requests that it may be meant for answer 500")
-	return []record.Match{restrict.Closed(base.Name, base.Sort, match)}
+	return []record.Match{restrict.FailClosedMatch(base.Name, base.Sort, match)}
 }
 
-// claimsOf returns the rules of a route that is too large, with only the claims of its matches.
+// claimsOf returns the rules to serve for a route that is too large. They only reserve the route's matches and respond
+// with 500. It returns nil if the route does not restrict access.
 func claimsOf(r record.Route) (out []record.Rule) {
 	if !restrict.Any(&r) {
 		return nil
@@ -71,7 +74,8 @@ func claimsOf(r record.Route) (out []record.Rule) {
 	return out
 }
 
-// hostnamesOnly returns the listeners of a ListenerSet that is too large. They keep their hostnames, and serve nothing.
+// hostnamesOnly returns the listeners to use for a ListenerSet that is too large. They reserve their hostnames and
+// serve nothing.
 func hostnamesOnly(listeners []record.Listener, why record.Problem) (out []record.Listener) {
 	for _, l := range listeners {
 		out = append(out, record.Listener{Name: l.Name, Hostname: l.Hostname, Port: l.Port, Protocol: l.Protocol,
@@ -80,50 +84,52 @@ func hostnamesOnly(listeners []record.Listener, why record.Problem) (out []recor
 	return out
 }
 
-// stray is the problem of a section that strayPolicy closes.
-type stray struct {
+// missingSection is the problem of a section that fails closed because an AccessPolicy targets a section that does not
+// exist.
+type missingSection struct {
 	record.Problem
-	access string // stands for the problem in the Access hash, so that the message may change
+	hashInput string // represents the problem in the Access hash, so that the message is free to change
 }
 
-// strayPolicy returns why a section of a route or a ListenerSet is closed, nil = it is not: an AccessPolicy names a
-// section that does not exist, and this one has no policy of its own, so it may be the one that was renamed.
-func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections []string) *stray {
-	if !v.closesStrays(target) || target.Section != "" && v.enforcing(all).Winner(target) != nil {
+// findMissingSection returns why a section of a route or a ListenerSet must fail closed, or nil. A section fails closed
+// if it has no policy of its own while an AccessPolicy targets a section that does not exist. The section may be the
+// policy's intended target under a new name.
+func (v *view) findMissingSection(all attach.Candidates, target attach.Target, sections []string) *missingSection {
+	if !v.checksMissingSections(target) || target.Section != "" && v.enforcedPolicies(all).Winner(target) != nil {
 		return nil
 	}
 	for _, p := range all {
 		for _, t := range p.Targets {
-			if t.Whole() == target.Whole() && t.Section != "" && !slices.Contains(sections, t.Section) &&
-				v.refusesSome(p) {
+			if t.WithoutSection() == target.WithoutSection() && t.Section != "" && !slices.Contains(sections, t.Section) &&
+				v.mayDeny(p) {
 				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
 					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
-				return &stray{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
-					fmt.Sprintf(frozen.StrayAccess, p.Object.Name, t.Kind, t.Name, t.Section)}
+				return &missingSection{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
+					fmt.Sprintf(frozen.MissingSection, p.Object.Name, t.Kind, t.Name, t.Section)}
 			}
 		}
 	}
 	return nil
 }
 
-// closesStrays reports whether strayPolicy concerns an object. A Gateway is exempt, because closing its listeners would
-// stop its tenants.
-func (v *view) closesStrays(t attach.Target) bool {
+// checksMissingSections reports whether findMissingSection applies to an object. Gateways are exempt, because denying
+// requests on their listeners would stop all their tenants.
+func (v *view) checksMissingSections(t attach.Target) bool {
 	return t.Kind != "Gateway" && v.c.cfg.Allows(format.Claims)
 }
 
-// closeStrays closes the listeners for which strayPolicy says so.
+// closeStrays makes a listener fail closed if findMissingSection returns a problem for it.
 func closeStrays(v *view, owner record.Object, object any, listeners []record.Listener) []record.Listener {
-	all, target := v.ownPolicies(kindAccess, owner), targetOfObject(owner)
+	all, target := v.policiesTargeting(kindAccess, owner), targetOfObject(owner)
 	for i := 0; len(all) > 0 && i < len(listeners); i++ {
 		target.Section = listeners[i].Name
-		why := v.strayPolicy(all, target, sectionsOf(object))
+		why := v.findMissingSection(all, target, sectionsOf(object))
 		if why == nil {
 			continue
 		}
-		v.setAccess([]string{v.access, target.Section, why.access})
+		v.setAccessHash([]string{v.access, target.Section, why.hashInput})
 		if l := &listeners[i]; schemes[gatewayv1.ProtocolType(l.Protocol)] != "" {
-			l.Filters = &record.Filters{Problems: []record.Problem{why.Problem}} // it keeps its connections
+			l.Filters = &record.Filters{Problems: []record.Problem{why.Problem}} // The listener keeps its connections.
 		} else {
 			l.Problems = append(l.Problems, accepted(why.Reason, why.Message).CausedBy(why.Code, why.Cause))
 		}

@@ -9,22 +9,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// An AccessPolicy fails closed. Where it cannot be enforced, its target gets a closed form: rules and HTTP listeners
-// answer 500, and streams are refused. That form needs nothing of a later format level, so every release serves it.
+// An AccessPolicy fails closed. If it cannot be enforced, its target is compiled to a fail-closed form: rules and HTTP
+// listeners respond with 500, and L4 connections are refused. That form needs no newer format level, so every release
+// can serve it.
 //
-// Whenever an earlier record is used in place of a new one, record.AccessOf says whether both have the same protection.
+// Whenever an earlier record is used in place of a new record, record.AccessOf tells whether both have the same
+// protection.
 
-const notYetEnforced = "needs format level 4: run `fleetgate upgrade finish`"
+const msgNeedsPolicyLevel = "needs format level 4: run `fleetgate upgrade finish`"
 
-// setAccess records what identifies the AccessPolicies of the unit's object.
-func (v *view) setAccess(versions []string) {
+// setAccessHash sets view.access to a hash that identifies the AccessPolicies of the unit's object.
+func (v *view) setAccessHash(versions []string) {
 	if len(versions) > 0 {
 		v.access = record.Hash([]byte(record.Join(versions...)))
 	}
 }
 
-// guardable reports whether a record is compiled from an object that AccessPolicies can target.
-func guardable(k record.Key) bool {
+// canHaveAccessPolicy reports whether a record is compiled from an object that AccessPolicies can target.
+func canHaveAccessPolicy(k record.Key) bool {
 	return k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 }
 
@@ -36,51 +38,51 @@ func (v *view) atLevel(content compiled) compiled {
 	if v.access == "" || v.c.cfg.Allows(format.Policies) {
 		return content
 	}
-	return closed(content.value, false, "its AccessPolicy "+notYetEnforced)
+	return closed(content.value, false, "its AccessPolicy "+msgNeedsPolicyLevel)
 }
 
-// closed returns a route, Gateway or ListenerSet without policies. All of it is closed, or only what has an
-// AccessPolicy.
+// closed returns the fail-closed form of a route, Gateway or ListenerSet, which has no policies. If all is true, the
+// whole object denies requests. Otherwise only the parts that have an AccessPolicy deny them.
 func closed(value any, all bool, why string) compiled {
 	switch r := value.(type) {
 	case record.Route:
-		r = closeRoute(r, all, why)
+		r = failClosedRoute(r, all, why)
 		return compiled{value: r, refs: refsOfRoute(r)}
 	case record.Gateway:
 		if all || record.GuardOf(r.Policies, "") != nil {
-			r.AllowedListeners = nil // their records do not know of the policy
+			r.AllowedListeners = nil // The records of ListenerSets do not include the Gateway's policy.
 		}
-		r.Listeners, r.Problems = closeListeners(r.Listeners, r.Policies, all, why), notEnforced(r.Problems, why)
+		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforced(r.Problems, why)
 		r.Policies, r.Access = nil, ""
 		return compiled{value: r, refs: refsOfGateway(r)}
 	case record.ListenerSet:
-		r.Listeners, r.Problems = closeListeners(r.Listeners, r.Policies, all, why), notEnforced(r.Problems, why)
+		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforced(r.Problems, why)
 		r.Policies, r.Access = nil, ""
 		return compiled{value: r, refs: refsOfSet(r)}
 	}
 	return compiled{value: value}
 }
 
-func notEnforced(problems []record.Problem, why string) []record.Problem {
+func withNotEnforced(problems []record.Problem, why string) []record.Problem {
 	others := slices.DeleteFunc(slices.Clone(problems), func(p record.Problem) bool {
 		return p.Reason == record.ReasonNotEnforced
 	})
 	return append(others, unresolved(record.ReasonNotEnforced, "nobody may enter, because "+why))
 }
 
-func closeRoute(r record.Route, all bool, why string) record.Route {
+func failClosedRoute(r record.Route, all bool, why string) record.Route {
 	r.Rules = slices.Clone(r.Rules)
 	for i, rule := range r.Rules {
 		guards := func(a record.Attached) bool { return a.Guard != nil && slices.Contains(a.Rules, i) }
 		if all || slices.ContainsFunc(r.Policies, guards) {
-			r.Rules[i] = closeRule(rule)
+			r.Rules[i] = failClosedRule(rule)
 		}
 	}
-	r.Policies, r.Access, r.Problems = nil, "", notEnforced(r.Problems, why)
+	r.Policies, r.Access, r.Problems = nil, "", withNotEnforced(r.Problems, why)
 	return r
 }
 
-func closeRule(rule record.Rule) record.Rule {
+func failClosedRule(rule record.Rule) record.Rule {
 	out := record.Rule{Name: rule.Name}
 	for _, m := range rule.Matches {
 		out.Matches = append(out.Matches, failingMatch(m))
@@ -91,16 +93,17 @@ func closeRule(rule record.Rule) record.Rule {
 	return out
 }
 
-func closeListeners(listeners []record.Listener, policies []record.Attached, all bool, why string) []record.Listener {
+func failClosedListeners(listeners []record.Listener, policies []record.Attached, all bool,
+	why string) []record.Listener {
 	listeners = slices.Clone(listeners)
 	for i := range listeners {
 		l := &listeners[i]
 		switch {
 		case !all && record.GuardOf(policies, l.Name) == nil, l.Protocol == string(EastWest):
 		case schemes[gatewayv1.ProtocolType(l.Protocol)] != "":
-			l.Filters = &record.Filters{Problems: notEnforced(nil, why)}
+			l.Filters = &record.Filters{Problems: withNotEnforced(nil, why)}
 		default:
-			l.Kinds = nil // without routes, it keeps its hostname and closes all connections
+			l.Kinds = nil // Without routes, the listener keeps its hostname and closes all connections.
 			l.Problems = append(slices.Clip(l.Problems), unresolved(string(gatewayv1.ListenerReasonInvalidRouteKinds),
 				"no route may attach, because "+why))
 		}
@@ -108,7 +111,7 @@ func closeListeners(listeners []record.Listener, policies []record.Attached, all
 	return listeners
 }
 
-// closePut returns a record of which all is closed.
+// closePut returns the form of a record in which every rule or listener fails closed.
 func closePut(put Put, why string) Put {
 	switch value, _ := record.Decode(put.Key.Kind, put.Payload); r := value.(type) {
 	case *record.Route:
@@ -121,53 +124,54 @@ func closePut(put Put, why string) Put {
 	return put
 }
 
-// sameAccess reports whether an earlier record is protected as the unit's object is now.
+// sameAccess reports whether an earlier record has the same protection as the unit's object has now.
 func (v *view) sameAccess(earlier Put) bool {
 	access := record.AccessIn(earlier.Payload)
-	return v.access == "" || access == v.access || access == record.ReasonNotEnforced && v.closesAnyway(earlier)
+	return v.access == "" || access == v.access || access == record.ReasonNotEnforced && v.mayStayFailClosed(earlier)
 }
 
-// closesAnyway reports whether a closed record may stay: its policies cannot be enforced at this level, and it is
-// closed wherever they apply.
-func (v *view) closesAnyway(earlier Put) bool {
+// mayStayFailClosed reports whether an earlier fail-closed record may stay in use. It may if the format level cannot
+// enforce its policies, and it already denies requests wherever the policies apply.
+func (v *view) mayStayFailClosed(earlier Put) bool {
 	return !v.c.cfg.Allows(format.Policies) && record.Equal(earlier.Payload, v.compiled.Payload)
 }
 
-// doubt says how much a compiler knows about the AccessPolicies of a namespace.
-type doubt int
+// policyVisibility describes how much a compiler knows about the AccessPolicies of a namespace.
+type policyVisibility int
 
 const (
-	noDoubt doubt = iota
-	// mayHaveLost: policies that were known may be missing, because the cluster no longer serves the kind, or because
-	// a file cannot be read.
-	mayHaveLost
-	// mayBeHidden: some exist, or are served, but cannot be read.
-	mayBeHidden
+	policiesKnown policyVisibility = iota
+	// policiesMaybeLost means that previously known policies may be missing, because the cluster no longer serves the
+	// kind or a file cannot be read.
+	policiesMaybeLost
+	// policiesUnreadable means that policies exist, or the cluster serves the kind, but the policies cannot be read.
+	policiesUnreadable
 )
 
-// doubtAbout reads the unknown objects. One of the kind AccessPolicy with a name and without a namespace stands for
-// those of all namespaces.
-func (c *Compiler) doubtAbout(namespace string) (out doubt) {
+// policyVisibilityIn derives the visibility of a namespace's AccessPolicies from the unknown objects. An unknown
+// AccessPolicy with a name but no namespace stands for the policies of all namespaces.
+func (c *Compiler) policyVisibilityIn(namespace string) (out policyVisibility) {
 	for in := range c.unknown {
 		_, known := c.facts[in]
 		switch {
 		case in == input{} || in == input{kind: kindAccess}:
-			out = mayHaveLost
+			out = policiesMaybeLost
 		case in.kind == kindAccess && !known && (in.namespace == "" || in.namespace == namespace):
-			return mayBeHidden
+			return policiesUnreadable
 		}
 	}
 	return out
 }
 
-// inDoubt returns the record to use instead of a compiled one while AccessPolicies may be unknown, nil = none. An
-// object that was protected keeps its record, and is closed if it changes. A new one is closed if policies are hidden.
+// inDoubt returns the record to use instead of the compiled record while AccessPolicies may be unknown, or nil to use
+// the compiled record. An object that was protected keeps its previous record, and fails closed if the object changes.
+// A new object fails closed if policies are unreadable.
 func (v *view) inDoubt(k record.Key, old *result) *Put {
-	if !guardable(k) || v.compiled.Payload == nil {
+	if !canHaveAccessPolicy(k) || v.compiled.Payload == nil {
 		return nil
 	}
-	doubt := v.c.doubtAbout(k.Namespace)
-	if doubt == noDoubt {
+	doubt := v.c.policyVisibilityIn(k.Namespace)
+	if doubt == policiesKnown {
 		return nil
 	}
 	last := old.good
@@ -176,8 +180,8 @@ func (v *view) inDoubt(k record.Key, old *result) *Put {
 	}
 	was := record.AccessIn(last.Payload)
 	switch {
-	case last.Payload == nil && doubt == mayBeHidden:
-	case was == "" || was == v.access || v.access != "" && doubt == mayHaveLost && v.sawPolicies(old):
+	case last.Payload == nil && doubt == policiesUnreadable:
+	case was == "" || was == v.access || v.access != "" && doubt == policiesMaybeLost && v.compiledFromKnownPolicies(old):
 		return nil
 	case record.ObjectIn(last.Payload) == record.ObjectIn(v.compiled.Payload) && v.access == "":
 		return &last
@@ -186,6 +190,8 @@ func (v *view) inDoubt(k record.Key, old *result) *Put {
 		"the missing CRD or permission"))
 }
 
-// sawPolicies reports whether the last record was compiled from policies that this compiler holds, so that a difference
-// is a change of them, and no loss.
-func (v *view) sawPolicies(old *result) bool { return old.good.Payload != nil && !old.kept }
+// compiledFromKnownPolicies reports whether the last record was compiled from policies that this compiler holds. A
+// difference in protection then means that the policies were changed, not lost.
+func (v *view) compiledFromKnownPolicies(old *result) bool {
+	return old.good.Payload != nil && !old.kept
+}

@@ -11,17 +11,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// sendToField lets proxies connect to the cluster IP of a Service. That changes only their endpoints, so it is safe for
-// servers and mirrors too. The record keeps the pods, which imports need.
+// sendToField is the TrafficPolicy field that makes proxies connect to the cluster IP of a Service. It changes only the
+// endpoints, so it is also safe for authorization servers and mirrors. The record still lists the pods, because
+// ServiceImports need them.
 var sendToField = serviceField{
 	name: record.FieldSendTo, level: format.ClusterIPs,
 	isSet: func(s *policyv1.BackendSettings) bool { return s.SendTo != "" },
-	fault: func(v *view, p *attach.Policy, service string, _ servicePort) string {
+	checkPort: func(v *view, p *attach.Policy, service string, _ servicePort) string {
 		return checkSendTo(backendSpec(p).SendTo, fact[serviceFact](v, "Service", p.Object.Namespace, service), service)
 	},
 }
 
-// checkSendTo returns why a value does not apply to a Service, "" = it does.
+// checkSendTo returns why a value of sendTo cannot apply to a Service, or "" if it can.
 func checkSendTo(value string, service *serviceFact, name string) string {
 	switch {
 	case value != policyv1.SendToEndpoints && value != policyv1.SendToClusterIP:
@@ -33,7 +34,7 @@ func checkSendTo(value string, service *serviceFact, name string) string {
 	return ""
 }
 
-// sendToPolicy returns the policy whose sendTo applies to the port of a backend, nil = none.
+// sendToPolicy returns the policy whose sendTo applies to the port of a backend, or nil if there is none.
 func sendToPolicy(v *view, k record.Key, port servicePort) *attach.Policy {
 	if port.protocol != "TCP" || !v.c.cfg.Allows(format.ClusterIPs) {
 		return nil
@@ -45,8 +46,9 @@ func sendToPolicy(v *view, k record.Key, port servicePort) *attach.Policy {
 	return p
 }
 
-// withClusterIP adds the cluster IP to the endpoints of a port, if a policy asks for it. It leaves it out if some
-// endpoints were refused, because the cluster IP would lead to those too. A Service in a file usually has none.
+// withClusterIP adds the cluster IP to the endpoints of a port if a policy asks for it. It omits the cluster IP if some
+// endpoints were refused, because the cluster IP would also lead to the refused endpoints. A Service that is read from
+// a file usually has no cluster IP.
 func withClusterIP(v *view, k record.Key, service *serviceFact, port servicePort,
 	pods record.Endpoints) record.Endpoints {
 	p := sendToPolicy(v, k, port)

@@ -7,8 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// DependsOn reports whether other objects in a place could give a record another content, or decide whether it exists.
-// For endpoints it leaves out policies, which KeepBackends makes irrelevant.
+// DependsOn reports whether a change to the objects in a place could change, create or delete a record. For an
+// endpoints record it ignores policies, because KeepBackends makes them irrelevant.
 func (c *Compiler) DependsOn(k record.Key, place record.Place) bool {
 	kind, namespace := place.Split()
 	own, near := objectOf(k).kind, namespace == "" || namespace == k.Namespace
@@ -18,7 +18,7 @@ func (c *Compiler) DependsOn(k record.Key, place record.Place) bool {
 	case k.Kind == record.KindEndpoints:
 		return near && kind == "EndpointSlice"
 	case kinds.Named(own).Proxied() || own == inputEarlier:
-		if near && (kind == kindAccess || kind == kindTrafficPolicy) { // see ownPolicies
+		if near && (kind == kindAccess || kind == kindTrafficPolicy) { // see policiesTargeting
 			return true
 		}
 	}

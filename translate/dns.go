@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// annotationDNS on a Gateway asks for DNS records for the hostnames of its routes.
+// annotationDNS is the Gateway annotation that requests DNS records for the hostnames of the Gateway's routes.
 const annotationDNS = "fleetgate.io/dns"
 
 // dnsValue returns the value of annotationDNS, or its default.
@@ -22,13 +22,13 @@ func dnsValue(o metav1.Object) string {
 	return "false"
 }
 
-// compileDNS sets whether a Gateway takes part in DNS. It does with an invalid value too, so that a typo deletes no
-// record. The problem then keeps new ones from being added.
+// compileDNS sets whether a Gateway's hostnames are published in DNS. An invalid annotation value also turns publishing
+// on, so that a typo deletes no DNS record. The resulting problem prevents new DNS records from being added.
 func compileDNS(v *view, value string, out *record.Gateway) {
 	if value == "false" {
 		return
 	}
-	out.DNS = v.c.cfg.Allows(format.Draining) // Both came with the same level.
+	out.DNS = v.c.cfg.Allows(format.Draining) // DNS and draining were introduced at the same format level.
 	p := record.Problem{Condition: record.ConditionDNS, Rule: -1}
 	switch {
 	case value != "true":

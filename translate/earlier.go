@@ -15,24 +15,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// An earlier version of a route is served while the route is rolled back, and while proxies reject its newest version.
-// It must not keep the references that were resolved at its time: a Service may be gone or back, and a ReferenceGrant
-// withdrawn. So each such version is a unit too. The unit has output only if the stored content is outdated.
+// An earlier version of a route is served while the route is rolled back, or while proxies reject its newest version.
+// The earlier version must not keep its old resolved references: a Service may have been deleted or recreated, or a
+// ReferenceGrant withdrawn. So each earlier version is compiled as a unit of its own. That unit has output only if the
+// stored content is outdated.
 
-// inputEarlier is the kind of the fact that holds an earlier version.
+// inputEarlier is the input kind of an earlierFact.
 const inputEarlier = "Route/earlier"
 
-// earlierFact is a stored content of a route.
+// earlierFact holds the stored content of an earlier version of a route.
 type earlierFact struct {
 	content record.Content
-	// restrict means that the content may lose backends, but gain none. It is the last one that can be served, so it
-	// must never wait for another record.
-	restrict bool
+	// revokeOnly means that the content may lose backends but must not gain any. It is the last content that can be
+	// served, so it must never wait for another record.
+	revokeOnly bool
 }
 
-// SetEarlier sets the earlier contents of a route, a Gateway or a ListenerSet that are served: that of its rollback,
-// and the previous one. Either may be nil. The output has a put of the kind record.KindEarlier for each that is
-// outdated.
+// SetEarlier sets the earlier contents that are served for a route, a Gateway or a ListenerSet: the content that it was
+// rolled back to, and the previous content. Either may be nil. For each outdated content, the output has a Put of kind
+// record.KindEarlier.
 func (c *Compiler) SetEarlier(route record.Key, rollback, previous *record.Content) Output {
 	dirty := map[record.Key]struct{}{}
 	for _, k := range c.earlier[route] {
@@ -40,22 +41,22 @@ func (c *Compiler) SetEarlier(route record.Key, rollback, previous *record.Conte
 		dirty[k] = struct{}{}
 	}
 	delete(c.earlier, route)
-	for _, content := range []*record.Content{previous, rollback} { // if they are the same, it is a rollback
+	for _, content := range []*record.Content{previous, rollback} { // If both are the same, rollback wins.
 		if content == nil {
 			continue
 		}
 		k := route.Earlier(content.Hash)
-		c.facts[objectOf(k)] = &earlierFact{content: *content, restrict: content != rollback}
+		c.facts[objectOf(k)] = &earlierFact{content: *content, revokeOnly: content != rollback}
 		c.earlier[route], dirty[k] = append(c.earlier[route], k), struct{}{}
 		if r := c.results[k]; r != nil {
-			r.put = Put{} // the store has the content again, or still: repeat the put
+			r.put = Put{} // The store holds the old content (again or still), so repeat the put.
 		}
 	}
 	return c.compileAll(dirty)
 }
 
-// Resolve returns an earlier content of a route with its references resolved among the objects of events. known is
-// false if that depends on an object that may or may not exist.
+// Resolve returns an earlier content of a route with its references resolved against the objects in events. known is
+// false if the result depends on an object that may or may not exist.
 func Resolve(cfg Config, events []event.Event, route record.Key, earlier record.Content) (_ record.Content,
 	known bool) {
 	cfg.Owns = func(string) bool { return false }
@@ -70,8 +71,8 @@ func Resolve(cfg Config, events []event.Event, route record.Key, earlier record.
 	return earlier, !v.incomplete
 }
 
-// compileEarlier compiles an earlier version of a route from its spec. Without the spec, it only takes away what no
-// ReferenceGrant allows any more.
+// compileEarlier compiles an earlier version of a route from its stored spec. If there is no spec, it only removes the
+// references that no ReferenceGrant allows any more.
 func compileEarlier(v *view, k record.Key) compiled {
 	stored := fact[earlierFact](v, inputEarlier, k.Namespace, k.Name)
 	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
@@ -81,11 +82,11 @@ func compileEarlier(v *view, k record.Key) compiled {
 	if record.UnmarshalWhole(stored.content.Payload, &route) != nil {
 		return compiled{}
 	}
-	if f := factOfSpec(route); f != nil && !stored.restrict {
+	if f := factOfSpec(route); f != nil && !stored.revokeOnly {
 		spec := route.Spec
 		route = compileSpec(v, f)
 		route.Spec = spec
-	} else if !revoke(v, &route) {
+	} else if !revokeBackends(v, &route) {
 		return compiled{}
 	}
 	out := v.atLevel(compiled{value: route, refs: refsOfRoute(route)})
@@ -95,7 +96,7 @@ func compileEarlier(v *view, k record.Key) compiled {
 	return out
 }
 
-// keptSpec returns the JSON of a route's spec, or nil if records do not keep it.
+// keptSpec returns the JSON of a route's spec, or nil if records do not store specs.
 func (v *view) keptSpec(f *routeFact) []byte {
 	if !v.c.cfg.KeepSpecs || !v.c.cfg.Allows(format.Resolving) {
 		return nil
@@ -127,9 +128,9 @@ func factOfSpec(r record.Route) *routeFact {
 	return f
 }
 
-// revoke makes the parts of a compiled route fail that use a backend without a ReferenceGrant, and reports whether
-// there are any.
-func revoke(v *view, r *record.Route) (revoked bool) {
+// revokeBackends finds the parts of a compiled route that use a backend without a ReferenceGrant, and makes them fail.
+// It reports whether it found any.
+func revokeBackends(v *view, r *record.Route) (revoked bool) {
 	for i, rule := range r.Rules {
 		forbidden := func(k record.Key) bool {
 			kind, name := k.BackendObject()
@@ -159,7 +160,7 @@ func revoke(v *view, r *record.Route) (revoked bool) {
 	return revoked
 }
 
-// failingMatch returns a match that answers the same requests with 500.
+// failingMatch returns a match that selects the same requests as m and responds with 500.
 func failingMatch(m record.Match) record.Match {
 	var route routev3.Route
 	err := proto.Unmarshal(m.Bytes, &route)

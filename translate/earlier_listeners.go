@@ -7,29 +7,29 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The last good version of a Gateway or a ListenerSet is served while proxies reject the newest. Each part of it that
-// loses a ReferenceGrant takes the form that the compiler gives a reference without one.
+// The last good version of a Gateway or a ListenerSet is served while proxies reject the newest version. If a part of
+// the good version loses its ReferenceGrant, that part is changed to look as if it had been compiled without the grant.
 
-// revocation takes from a record what no ReferenceGrant allows any more.
-type revocation struct {
+// grantRevoker removes from a record the references that no ReferenceGrant allows any more.
+type grantRevoker struct {
 	*view
 	owner   record.Object
 	revoked bool
 }
 
-// revokeListeners returns an earlier content of a Gateway or a ListenerSet without what it may no longer use, or
-// nothing if that is all still allowed.
+// revokeListeners returns an earlier content of a Gateway or a ListenerSet without the references that are no longer
+// allowed. It returns the zero value if all references are still allowed.
 func revokeListeners(v *view, kind record.Kind, earlier record.Content) (out compiled) {
-	r := &revocation{view: v}
+	r := &grantRevoker{view: v}
 	switch value, _ := record.Decode(kind, earlier.Payload); o := value.(type) {
 	case *record.Gateway:
 		r.owner = o.Object
-		r.listeners(o.Listeners, o.Policies)
-		r.gateway(o)
+		r.revokeListenerRefs(o.Listeners, o.Policies)
+		r.revokeGatewayRefs(o)
 		out = compiled{value: *o, refs: refsOfGateway(*o)}
 	case *record.ListenerSet:
 		r.owner = o.Object
-		r.listeners(o.Listeners, o.Policies)
+		r.revokeListenerRefs(o.Listeners, o.Policies)
 		out = compiled{value: *o, refs: refsOfSet(*o)}
 	}
 	if !r.revoked || v.incomplete {
@@ -38,9 +38,9 @@ func revokeListeners(v *view, kind record.Kind, earlier record.Content) (out com
 	return out
 }
 
-// forbids reports whether objects of a kind in the owner's namespace may no longer use a record, and then adds the
-// problem to a list.
-func (r *revocation) forbids(fromKind string, k record.Key, problems *[]record.Problem) bool {
+// checkRevoked reports whether objects of fromKind in the owner's namespace have lost the permission to use a record.
+// If so, it appends a problem to problems.
+func (r *grantRevoker) checkRevoked(fromKind string, k record.Key, problems *[]record.Problem) bool {
 	to := objectOf(k)
 	if k.Namespace == "" || r.granted(fromKind, r.owner.Namespace, to.kind, to.namespace, to.name) {
 		return false
@@ -53,16 +53,16 @@ func (r *revocation) forbids(fromKind string, k record.Key, problems *[]record.P
 	return true
 }
 
-func (r *revocation) listeners(listeners []record.Listener, policies []record.Attached) {
+func (r *grantRevoker) revokeListenerRefs(listeners []record.Listener, policies []record.Attached) {
 	for i := range listeners {
 		l := &listeners[i]
 		for at, k := range slices.Backward(l.SecretKeys) {
-			if r.forbids(r.owner.Kind, k, &l.Problems) {
+			if r.checkRevoked(r.owner.Kind, k, &l.Problems) {
 				l.SecretKeys, l.Secrets = slices.Delete(l.SecretKeys, at, at+1), slices.Delete(l.Secrets, at, at+1)
 			}
 		}
 		if l.Filters != nil && slices.ContainsFunc(l.Filters.Run, func(f record.Filter) bool {
-			return r.forbids(r.owner.Kind, f.Backend, &l.Filters.Problems)
+			return r.checkRevoked(r.owner.Kind, f.Backend, &l.Filters.Problems)
 		}) {
 			l.Filters.Run = nil
 		}
@@ -70,19 +70,19 @@ func (r *revocation) listeners(listeners []record.Listener, policies []record.At
 	for _, a := range policies {
 		var why []record.Problem
 		if a.Guard != nil && slices.ContainsFunc(a.Guard.Refs, func(k record.Key) bool {
-			return r.forbids(kindAccess, k, &why)
+			return r.checkRevoked(kindAccess, k, &why)
 		}) {
 			a.Guard.Problem, a.Guard.Stages, a.Guard.Refs = &why[0], nil, nil
 		}
 	}
 }
 
-func (r *revocation) gateway(g *record.Gateway) {
-	if g.ClientKey != nil && r.forbids(r.owner.Kind, *g.ClientKey, &g.Problems) {
+func (r *grantRevoker) revokeGatewayRefs(g *record.Gateway) {
+	if g.ClientKey != nil && r.checkRevoked(r.owner.Kind, *g.ClientKey, &g.Problems) {
 		g.Client, g.ClientKey = "", nil
 	}
-	if g.Tracing != nil && r.forbids("XTelemetryPolicy", g.Tracing.Collector, new([]record.Problem)) {
-		g.Tracing = nil // the status of the policy has the problem
+	if g.Tracing != nil && r.checkRevoked("XTelemetryPolicy", g.Tracing.Collector, new([]record.Problem)) {
+		g.Tracing = nil // The policy's own status reports the problem.
 	}
 	if g.Frontend == nil {
 		return
@@ -90,7 +90,7 @@ func (r *revocation) gateway(g *record.Gateway) {
 	for _, p := range append([]record.PortValidation{{Clients: g.Frontend.Default}}, g.Frontend.PerPort...) {
 		if c := p.Clients; c != nil {
 			c.Trust = slices.DeleteFunc(c.Trust, func(k record.Key) bool {
-				return r.forbids(r.owner.Kind, k, &c.Problems)
+				return r.checkRevoked(r.owner.Kind, k, &c.Problems)
 			})
 		}
 	}

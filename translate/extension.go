@@ -14,20 +14,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// reasonInvalidFilter is the reason of a rule that answers 500 because its RouteFilter is missing or invalid.
+// reasonInvalidFilter is the condition reason for a rule that responds with 500 because its RouteFilter is missing or
+// invalid.
 const reasonInvalidFilter = "InvalidFilter"
 
 // readExtension reads a filter of the type ExtensionRef.
 func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
 	switch ref := value(f.ExtensionRef); {
-	case filterkind.Names(f, policyv1.KindRouteFilter):
+	case filterkind.RefersToKind(f, policyv1.KindRouteFilter):
 		if err := r.readRouteFilter(f, a); err != nil {
 			return reasonInvalidFilter, fmt.Errorf("RouteFilter %s: %w", ref.Name, err)
 		}
 		return "", nil
-	case filterkind.Names(f, kindAccess): // readPolicies has found it
+	case filterkind.RefersToKind(f, kindAccess): // readPolicies has already attached the policy.
 		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
-			return reasonInvalidPolicy, r.missingFilter(kindAccess, string(ref.Name),
+			return reasonInvalidPolicy, r.missingFilterError(kindAccess, string(ref.Name),
 				fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it", ref.Name))
 		}
 		return "", nil
@@ -36,8 +37,8 @@ func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (re
 	}
 }
 
-// missingFilter returns an error whose cause is the missing object of an ExtensionRef.
-func (r *ruleCompiler) missingFilter(kind, name string, err error) error {
+// missingFilterError wraps err, and names the missing object of an ExtensionRef as its cause.
+func (r *ruleCompiler) missingFilterError(kind, name string, err error) error {
 	return causedError{err, record.CodeReferentNotFound,
 		record.Cause{Kind: kind, Namespace: r.spec.object.Namespace, Name: name}}
 }
@@ -46,11 +47,12 @@ func (r *ruleCompiler) missingFilter(kind, name string, err error) error {
 func (r *ruleCompiler) readRouteFilter(in *gatewayv1.HTTPRouteFilter, a *action) error {
 	name := string(in.ExtensionRef.Name)
 	if !r.view.c.cfg.Allows(format.Policies) {
-		return errors.New("it " + notYetEnforced)
+		return errors.New("it " + msgNeedsPolicyLevel)
 	}
 	p := fact[attach.Policy](r.view, policyv1.KindRouteFilter, r.spec.object.Namespace, name)
 	if p == nil {
-		return r.missingFilter(policyv1.KindRouteFilter, name, errors.New("it does not exist: create it, or name another"))
+		return r.missingFilterError(policyv1.KindRouteFilter, name,
+			errors.New("it does not exist: create it, or name another"))
 	}
 	spec := r.view.filterSpec(r.spec.object, in)
 	kind := spec.Kind()
@@ -58,21 +60,21 @@ func (r *ruleCompiler) readRouteFilter(in *gatewayv1.HTTPRouteFilter, a *action)
 		return errors.New("spec is empty, or has a filter that this release does not know: set a supported filter")
 	}
 	f, text, err := kind.Compile(feature.Extension{Spec: spec.RouteFilter, GRPC: r.spec.grpc,
-		Objects: objectsOf{r.view, p.Object}, CheckRegex: r.checkRewrite})
+		Objects: policyResolver{r.view, p.Object}, CheckRegex: r.checkRewrite})
 	if err == nil && !r.spec.takeRoom(f.Size*max(len(r.rule.Matches), 1)) {
-		err = errNoRoom
+		err = errBodyBudget
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", kind.Name, err)
 	}
-	r.policies.note(record.Attached{Policy: p.Object, Section: string(value(r.rule.Name)),
+	r.policies.addForRule(record.Attached{Policy: p.Object, Section: string(value(r.rule.Name)),
 		Settings: []record.Setting{{Field: kind.Name, Value: text}}}, r.index)
 	f.Name = "RouteFilter " + name
 	r.addWithServers(f, a)
 	return nil
 }
 
-// checkRewrite checks the expression of a rewrite. Envoy compiles it once for each match.
+// checkRewrite checks the regular expression of a rewrite. Envoy compiles the expression once for each match.
 func (r *ruleCompiler) checkRewrite(expr string) error {
 	before := r.spec.regexes.spent
 	if err := r.spec.regexes.check(expr); err != nil {

@@ -18,19 +18,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A global policy is compiled into its own record, where it has no effect. The leader rolls out those of the
-// installation's namespace.
+// A global policy is compiled into its own record, which by itself affects no Gateway. The leader rolls out the global
+// policies that are in the installation's namespace.
 
 const (
 	defaultSoak = 10 * time.Second
 	maxSoak     = time.Hour
-	// maxGlobal is the size of the largest version in bytes. The record of a rollout holds several.
-	maxGlobal = 128 << 10
+	// maxGlobalPolicyBytes limits the compiled size of one version of a policy. A rollout's record holds several
+	// versions.
+	maxGlobalPolicyBytes = 128 << 10
 )
 
-// describeGlobal adds the compiled form of a global policy to its record, or else why there is none.
+// describeGlobal adds the compiled form of a global policy to its record, or the problem that prevents compiling it.
 func describeGlobal(v *view, p *attach.Policy, out *record.Policy) {
-	g := v.guard(p).Guard
+	g := v.compileAccess(p).Guard
 	if specOf[policyv1.AccessPolicySpec](p).Global == nil {
 		return
 	}
@@ -56,7 +57,7 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		return nil, err
 	}
 	in := g.Spec.Global
-	out := &record.GlobalPolicy{Attached: attachGuard(g, ""), Emergency: in.Emergency, Soak: defaultSoak}
+	out := &record.GlobalPolicy{Attached: accessEntry(g, ""), Emergency: in.Emergency, Soak: defaultSoak}
 	if out.Clusters, err = canonicalSelector("clusterSelector", in.ClusterSelector); err != nil {
 		return nil, err
 	}
@@ -76,15 +77,15 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		out.Filters = append(out.Filters, mustBytes(envoy.Any(f)))
 	}
 	payload, err := record.Marshal(out)
-	if len(payload) > maxGlobal {
+	if len(payload) > maxGlobalPolicyBytes {
 		return nil, fmt.Errorf("global: the policy compiles to %d KiB, and the limit is %d KiB: split it",
-			len(payload)>>10, maxGlobal>>10)
+			len(payload)>>10, maxGlobalPolicyBytes>>10)
 	}
-	out.ID = record.Hash(payload) // It includes descriptions, which therefore have only the words of package frozen.
+	out.ID = record.Hash(payload) // The ID covers descriptions, so they must use only package frozen's texts.
 	return out, err
 }
 
-// checkGlobal repeats the rules of the schema, which a cluster may have in another version.
+// checkGlobal repeats the validation rules of the CRD, because a cluster may have a different version of the CRD.
 func checkGlobal(spec *policyv1.AccessPolicySpec) error {
 	takesAll := func(r policyv1.AccessRule) bool { return r.Match == nil }
 	switch {
@@ -98,7 +99,7 @@ func checkGlobal(spec *policyv1.AccessPolicySpec) error {
 	return nil
 }
 
-// canonicalSelector returns a selector as text, "" = it selects all.
+// canonicalSelector returns the canonical text of a label selector. An empty string selects everything.
 func canonicalSelector(field string, in *metav1.LabelSelector) (string, error) {
 	if in == nil {
 		return "", nil
@@ -112,6 +113,6 @@ func canonicalSelector(field string, in *metav1.LabelSelector) (string, error) {
 	for _, r := range requirements {
 		each = append(each, r.String())
 	}
-	slices.Sort(each) // The library leaves the order of requirements with the same key to chance.
+	slices.Sort(each) // The library does not define the order of requirements with the same key.
 	return strings.Join(each, ","), nil
 }

@@ -14,30 +14,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A backend that trusts a header such as X-User usually does so on all its paths. So if one part of an object has a
-// login or an ExternalAuth filter that sets such a header, the other parts remove it from requests. Package
-// headerplan decides which headers these are.
+// A backend that trusts a header such as X-User usually trusts it on all paths. So if authentication or an ExternalAuth
+// filter sets an identity header in one part of an object, the object's other parts remove that header from requests.
+// Package headerplan decides which headers to remove.
 
-// checkOf returns what an AccessPolicy does with headers.
-func checkOf(p *attach.Policy) headerplan.Check {
-	return headerplan.OfPolicy(p.Object.Name, feature.HeadersOf(specOf[policyv1.AccessPolicySpec](p)))
+// headerCheckOf describes which request headers an AccessPolicy reads, sets and removes.
+func headerCheckOf(p *attach.Policy) headerplan.Check {
+	return headerplan.PolicyCheck(p.Object.Name, feature.HeadersOf(specOf[policyv1.AccessPolicySpec](p)))
 }
 
-// forged returns the headers that the Envoy route of an action removes before its checks.
+// forged returns the identity headers that a client could forge. The action's Envoy route removes them before its auth
+// checks.
 func (a *action) forged() []string {
 	if len(a.claimed) == 0 {
 		return nil
 	}
 	var checks []headerplan.Check
 	for _, g := range a.guards {
-		check := headerplan.OfPolicy(g.Policy.Name, feature.HeadersOf(g.Spec))
-		check.Reports = g.Reports
+		check := headerplan.PolicyCheck(g.Policy.Name, feature.HeadersOf(g.Spec))
+		check.ReportOnly = g.ReportOnly
 		checks = append(checks, check)
 	}
 	for _, slot := range a.auths {
-		checks = append(checks, filterkind.CheckIn(slot))
+		checks = append(checks, filterkind.CheckInSlot(slot))
 	}
-	return headerplan.Forged(a.claimed, checks)
+	return headerplan.HeadersToRemove(a.claimed, checks)
 }
 
 func identityHeaders(policies ...*attach.Policy) (out []string) {
@@ -47,22 +48,22 @@ func identityHeaders(policies ...*attach.Policy) (out []string) {
 	return out
 }
 
-// filterIdentities returns the identity headers that the filters of a rule and of its backends set.
-func (v *view) filterIdentities(route record.Object, rule *gatewayv1.HTTPRouteRule) (out []string) {
+// filterIdentityHeaders returns the identity headers that the filters of a rule and of its backends set.
+func (v *view) filterIdentityHeaders(route record.Object, rule *gatewayv1.HTTPRouteRule) (out []string) {
 	for _, f := range filtersOf(rule) {
-		out = append(out, feature.Identifying(v.filterSpec(route, &f).Sets())...)
+		out = append(out, feature.SelectIdentityHeaders(v.filterSpec(route, &f).Sets())...)
 	}
 	return out
 }
 
-// removeForged makes the first policy of a listener remove headers before the checks of own, which are all its
-// policies. replaced are the policies of the whole object.
-func removeForged(g *record.Guard, own, replaced []*attach.Policy) {
+// stripIdentityHeaders makes g, the first policy of a listener, remove client-supplied identity headers before any auth
+// check runs. own lists all policies of the listener. replaced lists the policies that target the whole object.
+func stripIdentityHeaders(g *record.Guard, own, replaced []*attach.Policy) {
 	var checks []headerplan.Check
 	for _, p := range own {
-		checks = append(checks, checkOf(p))
+		checks = append(checks, headerCheckOf(p))
 	}
-	names := headerplan.Forged(identityHeaders(slices.Concat(own, replaced)...), checks)
+	names := headerplan.HeadersToRemove(identityHeaders(slices.Concat(own, replaced)...), checks)
 	if len(names) > 0 && g.Problem == nil {
 		stage := mustBytes(envoy.RemoveInSlot(names))
 		g.Stages, g.Digest = slices.Insert(g.Stages, 0, stage), record.Hash(append([]byte(g.Digest), stage...))

@@ -4,7 +4,8 @@ package translate
 
 import "github.com/fleetgate/fleetgate/translate/event"
 
-// inputIssued is a suffix of the kind: the Gateways or ListenerSets that ask cert-manager for one Secret.
+// inputIssued is the suffix of the input kind for the set of Gateways or ListenerSets that request one Secret from
+// cert-manager.
 const inputIssued = "/issued"
 
 // asksCertManager reports whether the annotations of a Gateway or a ListenerSet ask cert-manager for the certificates
@@ -14,15 +15,15 @@ func asksCertManager(o event.Object) bool {
 	return annotations["cert-manager.io/issuer"] != "" || annotations["cert-manager.io/cluster-issuer"] != ""
 }
 
-// issuedSets returns a set for each Secret for which cert-manager creates a Certificate with the same name. It skips
-// listeners without a hostname, and Secrets of other namespaces.
-func issuedSets(kind, namespace string, fact any) (out []input) {
+// certManagerSets returns an input set for each Secret for which cert-manager creates a Certificate of the same name.
+// It skips listeners without a hostname, and Secrets in other namespaces.
+func certManagerSets(kind, namespace string, fact any) (out []input) {
 	for _, l := range listenersIn(fact) {
 		if l.TLS == nil || value(l.Hostname) == "" {
 			continue
 		}
 		for _, ref := range l.TLS.CertificateRefs {
-			// The name is shown in a command, so it must be a valid one.
+			// A status message shows the name in a shell command, so the name must be valid.
 			if (ref.Namespace == nil || string(*ref.Namespace) == namespace) && isName(string(ref.Name)) {
 				out = append(out, input{kind + inputIssued, namespace, string(ref.Name)})
 			}
@@ -31,8 +32,8 @@ func issuedSets(kind, namespace string, fact any) (out []input) {
 	return out
 }
 
-// issued reports whether cert-manager is asked for a Secret. That only changes advice, so an unknown Gateway does not
-// make the unit incomplete.
+// issued reports whether a Gateway or a ListenerSet requests a Secret from cert-manager. The result changes only the
+// advice in a message, so an unknown Gateway does not make the unit incomplete.
 func (v *view) issued(namespace, secret string) (asked bool) {
 	for _, kind := range []string{"Gateway", "ListenerSet"} {
 		in := input{kind + inputIssued, namespace, secret}

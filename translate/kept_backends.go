@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// KeepBackends says whether the committed backends stay in use, whatever their Services and policies say now. Their
-// endpoints then follow only the pods. It needs Config.Committed.
+// KeepBackends sets whether the committed backends stay in use regardless of changes to their Services and policies.
+// Their endpoints then follow only the pods. It requires Config.Committed.
 func (c *Compiler) KeepBackends(keep bool) Output {
 	if keep == c.keepBackends || c.cfg.Committed == nil {
 		return Output{}
@@ -26,28 +26,28 @@ func (c *Compiler) KeepBackends(keep bool) Output {
 	return c.compileAll(dirty)
 }
 
-// keptEndpoints is compileEndpoints for a backend that is kept. ok is false if there are no committed endpoints.
+// keptEndpoints replaces compileEndpoints while KeepBackends is on. ok is false if there are no committed endpoints.
 func keptEndpoints(v *view, k record.Key) (_ compiled, ok bool) {
 	var stored record.Endpoints
 	if payload := v.c.cfg.Committed(k); payload == nil || record.Unmarshal(payload, &stored) != nil {
 		return compiled{}, false
 	}
-	return codeOfBackend(k).kept(v, k, stored)
+	return codeOfBackend(k).keptEndpoints(v, k, stored)
 }
 
-// keptServiceEndpoints is keptEndpoints for a Service.
+// keptServiceEndpoints implements keptEndpoints for a Service.
 func keptServiceEndpoints(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool) {
 	found := v.slices(k.Namespace, serviceOfKey(k))
 	port, _, named := findPort(v, k)
 	exists := named
 	if !named {
-		port, exists = portBehind(stored, found)
+		port, exists = portOfStoredEndpoints(stored, found)
 	}
 	if !exists || len(found) == 0 && v.slicesFollow(k.Namespace, serviceOfKey(k)) {
 		return compiled{value: stored}, true
 	}
 	pods := v.usableEndpoints(k, fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)), found, port)
-	if !named && !envoy.HasEndpoints(pods.Bytes) { // Only the stored endpoints still tell which port it was.
+	if !named && !envoy.HasEndpoints(pods.Bytes) { // Only the stored endpoints still identify the port.
 		return compiled{value: stored}, true
 	}
 	if pods.Problem == nil {
@@ -56,8 +56,8 @@ func keptServiceEndpoints(v *view, k record.Key, stored record.Endpoints) (_ com
 	return compiled{value: pods}, true
 }
 
-// portBehind returns the port under which slices have the target port of stored endpoints.
-func portBehind(stored record.Endpoints, all []*sliceFact) (_ servicePort, ok bool) {
+// portOfStoredEndpoints returns the EndpointSlice port whose number is the target port of the stored endpoints.
+func portOfStoredEndpoints(stored record.Endpoints, all []*sliceFact) (_ servicePort, ok bool) {
 	var assignment endpointv3.ClusterLoadAssignment
 	if proto.Unmarshal(stored.Bytes, &assignment) != nil {
 		return servicePort{}, false

@@ -2,8 +2,8 @@ package translate
 
 import "github.com/fleetgate/fleetgate/translate/record"
 
-// Lacking returns the records that others refer to, but that the compiler has no content for: the endpoints of a
-// backend without EndpointSlices, and records whose object makes the compiler panic.
+// Lacking returns the keys of referenced records that the compiler has no content for. These are the endpoints of
+// backends without EndpointSlices, and the records whose objects make the compiler panic.
 func (c *Compiler) Lacking() (out []record.Key) {
 	for k := range c.wanted {
 		if _, ok := c.Record(k); !ok {
@@ -13,5 +13,5 @@ func (c *Compiler) Lacking() (out []record.Key) {
 	return out
 }
 
-// Wants reports whether a record is compiled because others refer to it.
+// Wants reports whether a record is compiled because other records refer to it.
 func (c *Compiler) Wants(k record.Key) bool { return c.wanted[k] > 0 }

@@ -10,12 +10,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The restrictions of a Gateway depend on its parameters: they say how clients are identified, and what a path means.
-// So a Gateway with invalid or missing parameters keeps its last valid ones as a whole, as it keeps its pods and its
-// Service. Its record carries them on, which makes them outlast a restart and a move of the shard.
+// A Gateway's access restrictions depend on its parameters, which define how clients are identified and how paths are
+// interpreted. So a Gateway with invalid or missing parameters keeps all of its last valid parameters, just as it keeps
+// its pods and its Service. The Gateway's record stores these parameters, so they survive a restart or a move of the
+// shard.
 
-// replaceInvalid fills in what applies in place of invalid parameters. It returns a problem if the Gateway may then
-// find its clients' addresses otherwise than its author means.
+// replaceInvalid fills out with the settings that apply in place of invalid parameters. It returns a problem if the
+// Gateway may then detect client addresses differently than its author intends.
 func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []record.Problem {
 	class, own, complete := v.readableParameters(g)
 	last := v.lastInfrastructure(g)
@@ -25,24 +26,24 @@ func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []reco
 	case last != nil && (!last.Invalid || last.Parameters != ""):
 		last.Labels, last.Annotations, last.Addresses = out.Labels, out.Annotations, out.Addresses
 		last.Parameters = cmp.Or(last.Parameters, "{}")
-		last.UnverifiedTLS = false // Otherwise a mistake would keep a permission that the class has withdrawn.
+		last.UnverifiedTLS = false // Invalid parameters must not preserve a permission that the class has withdrawn.
 		*out = *last
 		doubt = accepted(record.ReasonAddressesAssumed, "until then, the last valid parameters say how to find the "+
 			"addresses of clients")
 	case last != nil && !v.c.cfg.Allows(format.ClientAddresses):
 		out.Edge = last.Edge
 	default:
-		out.Edge = edge(v.validFields(class, own))
+		out.Edge = edge(v.mergeValidFields(class, own))
 	}
 	out.Invalid = true
-	if complete && findsClientsAs(out.Edge, v1alpha1.Merge(class, own)) {
+	if complete && sameClientIPDetection(out.Edge, v1alpha1.Merge(class, own)) {
 		return nil
 	}
 	return []record.Problem{doubt}
 }
 
-// readableParameters returns the specs of the EnvoyFleets of a Gateway's class and of the Gateway, valid or not.
-// complete is false if one of them is named, but cannot be read.
+// readableParameters returns the EnvoyFleet specs of a Gateway's class and of the Gateway itself, even if they are
+// invalid. complete is false if either EnvoyFleet is referenced but cannot be read.
 func (v *view) readableParameters(g *gatewayFact) (class, own v1alpha1.EnvoyFleetSpec, complete bool) {
 	complete = true
 	read := func(ref *parametersRef) v1alpha1.EnvoyFleetSpec {
@@ -54,15 +55,15 @@ func (v *view) readableParameters(g *gatewayFact) (class, own v1alpha1.EnvoyFlee
 	return class, own, complete
 }
 
-// lastInfrastructure returns that of the Gateway's previous record, or nil if that record says nothing about its
-// parameters.
+// lastInfrastructure returns the Infrastructure of the Gateway's previous record, or nil if that record has no
+// information about the parameters.
 func (v *view) lastInfrastructure(g *gatewayFact) *record.Infrastructure {
 	if v.c.cfg.Committed == nil {
 		return nil
 	}
 	k := v.key(record.KindGateway, g.object.Namespace, g.object.Name)
 	payload := v.c.cfg.Committed(k)
-	if r := v.c.results[k]; r != nil && r.good.Payload != nil { // It may not be committed yet.
+	if r := v.c.results[k]; r != nil && r.good.Payload != nil { // This newer record may not be committed yet.
 		payload = r.good.Payload
 	}
 	var last record.Gateway
@@ -74,9 +75,9 @@ func (v *view) lastInfrastructure(g *gatewayFact) *record.Infrastructure {
 	return new(value(last.Infrastructure))
 }
 
-// validFields merges those fields of two specs that are valid. It goes through them backwards, so that tls stays if
-// http3 contradicts it.
-func (v *view) validFields(class, own v1alpha1.EnvoyFleetSpec) (out v1alpha1.EnvoyFleetSpec) {
+// mergeValidFields merges the valid fields of two specs. It visits the fields in reverse order, so that tls is kept if
+// http3 conflicts with it.
+func (v *view) mergeValidFields(class, own v1alpha1.EnvoyFleetSpec) (out v1alpha1.EnvoyFleetSpec) {
 	for i := reflect.TypeOf(out).NumField() - 1; i >= 0; i-- {
 		for _, from := range []v1alpha1.EnvoyFleetSpec{class, own} {
 			next, field := out, reflect.ValueOf(from).Field(i)
@@ -89,8 +90,8 @@ func (v *view) validFields(class, own v1alpha1.EnvoyFleetSpec) (out v1alpha1.Env
 	return out
 }
 
-// findsClientsAs reports whether an edge finds the addresses of clients as a spec asks.
-func findsClientsAs(e *record.Edge, s v1alpha1.EnvoyFleetSpec) bool {
+// sameClientIPDetection reports whether e detects client addresses in the way that the spec asks for.
+func sameClientIPDetection(e *record.Edge, s v1alpha1.EnvoyFleetSpec) bool {
 	s = v1alpha1.EnvoyFleetSpec{ClientIPDetection: s.ClientIPDetection, ProxyProtocol: s.ProxyProtocol}
 	return s.Validate() == nil && e.FindsClientsAs(edge(s))
 }

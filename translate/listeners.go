@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// withListenerFields adds the ListenerFields of validated parameters to an edge.
+// withListenerFields returns e with the ListenerFields of the validated parameters added.
 func withListenerFields(e record.Edge, s v1alpha1.EnvoyFleetSpec) record.Edge {
 	if h := s.HTTP3; h != nil && !h.Disabled {
 		e.HTTP3 = &record.HTTP3{Advertised: map[int32]int32{}, BypassProxies: h.BypassProxies}
@@ -44,7 +44,7 @@ func plainDuration(d *metav1.Duration) *time.Duration {
 	return new(d.Duration)
 }
 
-// forwardingFields returns the fields that are set, among those of format.ForwardedHeaders.
+// forwardingFields returns the names of the fields that are set in s and require format.ForwardedHeaders.
 func forwardingFields(s v1alpha1.EnvoyFleetSpec) (names []string) {
 	if value(s.ClientIPDetection).Trust != nil {
 		names = append(names, "spec.clientIPDetection.trust")

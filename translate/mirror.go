@@ -9,30 +9,30 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// mirrorKey returns the backend to which copies of requests go.
+// mirrorKey returns the key of the backend variant that receives mirrored requests.
 func (v *view) mirrorKey(backend record.Key) record.Key {
 	if v.c.cfg.Allows(format.Mirroring) {
-		backend.Name = asMirror(nameOfBackend(backend))
+		backend.Name = mirrorName(nameOfBackend(backend))
 	}
 	return backend
 }
 
-// asMirror returns the name of a backend that receives only copies of requests: see envoy.ForMirror.
-func asMirror(name backendref.Name) string {
+// mirrorName returns the name of the backend variant that receives only mirrored requests. See envoy.ForMirror.
+func mirrorName(name backendref.Name) string {
 	name.Mirror = true
 	return name.String()
 }
 
-// mirrorNames returns the names that the backends of an object with one port have as mirrors.
+// mirrorNames returns the names of the mirror backends of an object that has a single port.
 func (v *view) mirrorNames(kind *backendref.Kind, object string) []string {
 	if !v.c.cfg.Allows(format.Mirroring) {
 		return nil
 	}
-	return []string{asMirror(backendName(kind, object, 0, consumerOwnRetry)),
-		asMirror(backendName(kind, object, 0, consumerH2))}
+	return []string{mirrorName(backendName(kind, object, 0, consumerOwnRetry)),
+		mirrorName(backendName(kind, object, 0, consumerH2))}
 }
 
-// adaptToMirror changes the cluster of a backend if that is a mirror.
+// adaptToMirror adjusts the Envoy cluster of a backend if the backend is a mirror.
 func adaptToMirror(k record.Key, c *clusterv3.Cluster, protocol envoy.Protocol) error {
 	if !nameOfBackend(k).Mirror {
 		return nil

@@ -14,14 +14,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// afterUpgrade ends the message about a feature that the group's format level does not allow yet.
+// afterUpgrade is the end of the message for a feature that the group's format level does not allow yet.
 const afterUpgrade = "only after the upgrade of Fleetgate: ask its operator to run `fleetgate upgrade finish`"
 
-// headerOps are the changes of a header modifier.
+// headerOps holds the changes that a header modifier makes.
 type headerOps struct {
 	add    []*corev3.HeaderValueOption
 	remove []string
-	server []envoy.HeaderChange // the changes that envoy.HeadersFilter must repeat
+	server []envoy.HeaderChange // changes to the Server header, which envoy.HeadersFilter must repeat
 }
 
 // then combines the changes of two consecutive modifiers into one. Within one modifier, Envoy removes headers before it
@@ -37,8 +37,8 @@ func (o headerOps) then(next headerOps) headerOps {
 	}
 }
 
-// checkHeader rejects the name of a header that only Envoy may write. It applies to every field in which users can name
-// a header.
+// checkHeader returns an error for a header that only Envoy may write. It applies to every field in which users can
+// name a header.
 func checkHeader(name string) error {
 	if err := envoy.CheckHeader(name); err != nil {
 		return fmt.Errorf("header %q cannot be used: %w", name, err)
@@ -46,8 +46,8 @@ func checkHeader(name string) error {
 	return nil
 }
 
-// modify reads a header modifier of requests or responses.
-func (r *ruleCompiler) modify(f *gatewayv1.HTTPHeaderFilter, in envoy.Direction) (headerOps, error) {
+// readHeaderModifier reads a request or response header modifier.
+func (r *ruleCompiler) readHeaderModifier(f *gatewayv1.HTTPHeaderFilter, in envoy.Direction) (headerOps, error) {
 	var out headerOps
 	if f == nil {
 		return out, errors.New("the header modifier is empty: fill it in or remove it")
@@ -60,27 +60,27 @@ func (r *ruleCompiler) modify(f *gatewayv1.HTTPHeaderFilter, in envoy.Direction)
 	}
 	out.remove = append(out.remove, f.Remove...)
 	for _, o := range out.add {
-		if err := r.checkChange(o.Header.Key, in.MayWrite); err != nil {
+		if err := r.checkHeaderChange(o.Header.Key, in.MayWrite); err != nil {
 			return headerOps{}, err
 		}
 	}
 	for _, name := range out.remove {
-		if err := r.checkChange(name, in.MayRemove); err != nil {
+		if err := r.checkHeaderChange(name, in.MayRemove); err != nil {
 			return headerOps{}, err
 		}
 		if in.Keeps(name) && r.view.c.cfg.Allows(format.OwnHeaders) {
-			r.headerKept(fmt.Sprintf("header %q cannot be removed, because the proxy writes it afterwards: take it "+
+			r.reportHeaderKept(fmt.Sprintf("header %q cannot be removed, because the proxy writes it afterwards: take it "+
 				"out of the filter", name))
 		}
 	}
 	if in == envoy.Response {
-		out.server = r.serverChanges(out)
+		out.server = r.serverHeaderChanges(out)
 	}
 	return out, nil
 }
 
-// checkChange is like checkHeader, but permits those changes of reserved headers that are harmless.
-func (r *ruleCompiler) checkChange(name string, harmless func(string) bool) error {
+// checkHeaderChange is like checkHeader, but permits harmless changes to reserved headers.
+func (r *ruleCompiler) checkHeaderChange(name string, harmless func(string) bool) error {
 	err := checkHeader(name)
 	switch {
 	case err == nil || !harmless(name):
@@ -91,16 +91,16 @@ func (r *ruleCompiler) checkChange(name string, harmless func(string) bool) erro
 	return nil
 }
 
-func (r *ruleCompiler) serverChanges(o headerOps) []envoy.HeaderChange {
+func (r *ruleCompiler) serverHeaderChanges(o headerOps) []envoy.HeaderChange {
 	changes := envoy.ServerChanges(o.remove, o.add)
 	if len(changes) > 0 && !r.view.c.cfg.Allows(format.OwnHeaders) {
-		r.headerKept(`header "Server" can be changed ` + afterUpgrade)
+		r.reportHeaderKept(`header "Server" can be changed ` + afterUpgrade)
 		return nil
 	}
 	return changes
 }
 
-// headerKept records that a change of a header has no effect. The rule is served all the same.
-func (r *ruleCompiler) headerKept(message string) {
+// reportHeaderKept records that a header change has no effect. The rule is still served.
+func (r *ruleCompiler) reportHeaderKept(message string) {
 	r.note(&record.Problem{Condition: record.ConditionHeadersEffective, Reason: "HeaderKept", Message: message})
 }

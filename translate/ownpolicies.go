@@ -18,21 +18,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file has what the policies of the group fleetgate.io share.
+// This file holds the code that is shared by the policies of the API group fleetgate.io.
 
 // kindTrafficPolicy is the kind of the policy that says how requests, responses and backends are treated.
 const kindTrafficPolicy = policyv1.KindTraffic
 
-// ownPolicies returns the policies of a kind that target a route, a Gateway or a ListenerSet. They count as a part of
-// the object (see placeInSets), so that the many objects without policies have no further dependency.
-func (v *view) ownPolicies(kind string, of record.Object) (out attach.Candidates) {
+// policiesTargeting returns the policies of a kind that target a route, a Gateway or a ListenerSet. For dependency
+// tracking, the policies count as a part of the object (see placeInSets). So the many objects without policies need no
+// extra dependency.
+func (v *view) policiesTargeting(kind string, of record.Object) (out attach.Candidates) {
 	v.reads.Add(input{of.Kind, of.Namespace, of.Name})
 	if kind != kindAccess && !v.c.cfg.Allows(format.Policies) {
 		return nil
 	}
 	in := candidatesOf(kind, of.Namespace, targetOfObject(of))
 	members := v.c.sets[in]
-	if len(members) == 0 && kind != kindAccess { // for those, see inDoubt
+	if len(members) == 0 && kind != kindAccess { // inDoubt handles unknown AccessPolicies.
 		v.missingInSet(in)
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
@@ -41,8 +42,9 @@ func (v *view) ownPolicies(kind string, of record.Object) (out attach.Candidates
 	return v.readPolicies(out)
 }
 
-// ownerOfSet returns the object whose policies a set holds, if ownPolicies reads that set.
-func ownerOfSet(set input) (input, bool) {
+// targetOfPolicySet returns the object that the policies in a set target. It returns false unless policiesTargeting
+// reads that set.
+func targetOfPolicySet(set input) (input, bool) {
 	kind, name := recordname.Split(set.name)
 	own := set.kind == kindAccess+"/all" || set.kind == kindTrafficPolicy+"/all"
 	return input{kind, set.namespace, name}, own && kind != "Service"
@@ -73,8 +75,8 @@ func sectionsOf(object any) (out []string) {
 	return out
 }
 
-// absentSection returns the problem of a target whose object or section does not exist, nil = both do.
-func absentSection(v *view, namespace string, t attach.Target) *record.Problem {
+// checkSectionExists returns a problem if the target's object or section does not exist, and nil otherwise.
+func checkSectionExists(v *view, namespace string, t attach.Target) *record.Problem {
 	if p := absentTarget(v, namespace, t); p != nil {
 		return p
 	}
@@ -84,18 +86,18 @@ func absentSection(v *view, namespace string, t attach.Target) *record.Problem {
 	return nil
 }
 
-// traffic compiles a TrafficPolicy.
-func (v *view) traffic(p *attach.Policy) ([]feature.Effect, []record.Problem) {
-	return feature.Traffic(specOf[policyv1.TrafficPolicySpec](p), objectsOf{v, p.Object})
+// compileTraffic compiles a TrafficPolicy.
+func (v *view) compileTraffic(p *attach.Policy) ([]feature.Effect, []record.Problem) {
+	return feature.CompileTraffic(specOf[policyv1.TrafficPolicySpec](p), policyResolver{v, p.Object})
 }
 
 func describeTraffic(v *view, p *attach.Policy, out *record.Policy) {
-	effects, problems := v.traffic(p)
-	_, ofBackends := backendSettings(p)
+	effects, problems := v.compileTraffic(p)
+	_, backendProblems := backendSettings(p)
 	out.Problems = slices.Concat(out.Problems, misplacedFields(p, effects), serviceFieldProblems(v, p))
-	for _, problem := range append(problems, ofBackends...) {
+	for _, problem := range append(problems, backendProblems...) {
 		problem.Message += "; the field is ignored"
-		if isRefusal(problem) {
+		if blocksAcceptance(problem) {
 			problem.Condition = "PartiallyInvalid"
 		}
 		out.Problems = append(out.Problems, problem)
@@ -111,13 +113,13 @@ func refuseTrafficTarget(v *view, p *attach.Policy, t attach.Target) *record.Pro
 		return attach.NotFound("target %s is no Gateway, ListenerSet, HTTPRoute, GRPCRoute, Service or XBackend: "+
 			"name one of these", t)
 	}
-	return absentSection(v, p.Object.Namespace, t)
+	return checkSectionExists(v, p.Object.Namespace, t)
 }
 
-// describeOwn adds to the record of a policy what only those of the group fleetgate.io have.
+// describeOwn fills in the parts of a policy's record that only policies of the API group fleetgate.io have.
 func describeOwn(v *view, outcomes []attach.Outcome, out *record.Policy) {
 	if !v.c.cfg.Allows(format.Policies) {
-		out.Problems = append(out.Problems, accepted("Pending", "the policy "+notYetEnforced))
+		out.Problems = append(out.Problems, accepted("Pending", "the policy "+msgNeedsPolicyLevel))
 		return
 	}
 	for _, o := range outcomes {
@@ -128,35 +130,35 @@ func describeOwn(v *view, outcomes []attach.Outcome, out *record.Policy) {
 
 // listenerPolicies returns the policies of a Gateway or a ListenerSet and of its listeners, and sets view.access.
 func listenerPolicies(v *view, owner record.Object, object any) (out []record.Attached) {
-	access, traffic := v.ownPolicies(kindAccess, owner), v.ownPolicies(kindTrafficPolicy, owner)
+	access, traffic := v.policiesTargeting(kindAccess, owner), v.policiesTargeting(kindTrafficPolicy, owner)
 	sections := slices.Compact(slices.Sorted(slices.Values(append(sectionsOf(object), ""))))
 	target, versions := targetOfObject(owner), []string(nil)
 	for _, target.Section = range sections {
-		for _, p := range v.enforcing(access).All(target) {
+		for _, p := range v.enforcedPolicies(access).All(target) {
 			versions = append(versions, target.Section, accessVersion(p))
 		}
 	}
-	v.setAccess(versions)
+	v.setAccessHash(versions)
 	var enforced, reported regexBudget
 	for _, target.Section = range sections {
 		copies := 1
-		if target.Section == "" && owner.Kind == "ListenerSet" { // its proxies belong to another
+		if target.Section == "" && owner.Kind == "ListenerSet" { // A ListenerSet uses the Gateway's proxies.
 			copies = max(len(sections)-1, 1)
 		}
 		for _, p := range access.All(target) {
-			if v.reports(p) {
-				out = append(out, reported.chargeListener(v.ofTarget(p), target.Section, copies))
+			if v.isReportOnly(p) {
+				out = append(out, reported.chargeListener(v.compileForTarget(p), target.Section, copies))
 			}
 		}
-		own := headerplan.Order(v.enforcing(access).All(target), checkOf)
+		own := headerplan.Order(v.enforcedPolicies(access).All(target), headerCheckOf)
 		for i, p := range own {
-			out = append(out, enforced.chargeListener(v.guard(p), target.Section, copies))
+			out = append(out, enforced.chargeListener(v.compileAccess(p), target.Section, copies))
 			if i == 0 {
-				removeForged(out[len(out)-1].Guard, own, access.All(target.Whole()))
+				stripIdentityHeaders(out[len(out)-1].Guard, own, access.All(target.WithoutSection()))
 			}
 		}
 		if p := traffic.Winner(target); p != nil {
-			effects, _ := v.traffic(p)
+			effects, _ := v.compileTraffic(p)
 			out = append(out, record.Attached{Policy: p.Object, Section: target.Section,
 				Settings: append(v.settingsOf(effects), gatewayDefaults(p, target)...)})
 		}
@@ -164,9 +166,9 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 	return out
 }
 
-func listenerGuard(g *feature.Guard, section string) record.Attached {
-	out := attachGuard(g, section)
-	for _, stage := range append(slices.Clip(g.Stages), g.Quota) {
+func listenerAccessEntry(g *feature.Guard, section string) record.Attached {
+	out := accessEntry(g, section)
+	for _, stage := range append(slices.Clip(g.Stages), g.GlobalLimits) {
 		if stage != nil && len(g.Problems) == 0 {
 			out.Guard.Stages = append(out.Guard.Stages, mustBytes(stage, nil))
 		}
@@ -189,36 +191,36 @@ func (v *view) settingsOf(effects []feature.Effect) (out []record.Setting) {
 	return out
 }
 
-// objectsOf gives the features of a policy the objects that it refers to.
-type objectsOf struct {
+// policyResolver looks up the objects that a policy refers to, on behalf of package feature.
+type policyResolver struct {
 	v     *view
 	owner record.Object
 }
 
-func (o objectsOf) Allows(level int) bool { return o.v.c.cfg.Allows(level) }
+func (o policyResolver) Allows(level int) bool { return o.v.c.cfg.Allows(level) }
 
-func (o objectsOf) Data(kind, name string) (map[string][]byte, error) {
+func (o policyResolver) Data(kind, name string) (map[string][]byte, error) {
 	switch f := o.v.read(input{kind, o.owner.Namespace, name}).(type) {
 	case *secretFact:
 		return f.data, nil
 	case *authoritiesFact:
 		return f.data, nil
 	}
-	return nil, &feature.Unresolved{Reason: feature.ReasonInvalidData, Code: record.CodeReferentNotFound,
+	return nil, &feature.UnresolvedError{Reason: feature.ReasonInvalidData, Code: record.CodeReferentNotFound,
 		Cause:   record.Cause{Kind: kind, Namespace: o.owner.Namespace, Name: name},
 		Message: fmt.Sprintf("%s %s %s", kind, name, o.v.absence(kind, o.owner.Namespace, name))}
 }
 
-func (o objectsOf) Server(ref gatewayv1.BackendObjectReference, grpc bool) (feature.Server, error) {
+func (o policyResolver) Server(ref gatewayv1.BackendObjectReference, grpc bool) (feature.Server, error) {
 	k, problem := resolveServer(o.v, o.owner, ref, record.RoleForward, grpc)
 	if problem != nil {
-		return feature.Server{}, &feature.Unresolved{Reason: problem.Reason, Message: problem.Message,
+		return feature.Server{}, &feature.UnresolvedError{Reason: problem.Reason, Message: problem.Message,
 			Code: problem.Code, Cause: problem.Cause}
 	}
 	return feature.Server{Key: k, Cluster: record.ClusterName(k), Authority: authority(o.v, k)}, nil
 }
 
-// mustJSON encodes a spec, which was decoded from JSON. A failure is left to the panic guard.
+// mustJSON encodes a spec that was decoded from JSON. It panics on failure, and the compiler recovers from the panic.
 func mustJSON(spec any) []byte {
 	text, err := json.Marshal(spec)
 	if err != nil {

@@ -16,24 +16,25 @@ import (
 // This file finds out why a certificate and a key cannot be used. Its messages appear in statuses, so they never quote
 // the content of a Secret.
 
-// whyUnusable returns why tls.crt and tls.key are no pair, and what to do, or "" if it finds no specific cause.
+// whyUnusable returns why tls.crt and tls.key are not a valid key pair, and how to fix them. It returns "" if it finds
+// no specific cause.
 func whyUnusable(crt, key []byte) string {
 	if why := cmp.Or(whyNotPEM("tls.crt", crt), whyNotPEM("tls.key", key)); why != "" {
 		return why
 	}
-	certs, keys := blocksOf(crt, isCertificate), blocksOf(key, isKey)
-	strayCerts, strayKeys := blocksOf(key, isCertificate), blocksOf(crt, isKey)
-	switch leaf := matching(certs, keys); {
+	certs, keys := pemBlocks(crt, isCertificate), pemBlocks(key, isKey)
+	strayCerts, strayKeys := pemBlocks(key, isCertificate), pemBlocks(crt, isKey)
+	switch leaf := indexOfMatchingCert(certs, keys); {
 	case leaf > 0:
 		return fmt.Sprintf("tls.key belongs to certificate %d of tls.crt, which must come first: put it before its "+
 			"issuers", leaf+1)
 	case leaf == 0:
 		return "tls.key holds several keys, and the first is not the certificate's: remove the others"
-	case matching(strayCerts, strayKeys) >= 0:
+	case indexOfMatchingCert(strayCerts, strayKeys) >= 0:
 		return "tls.crt and tls.key are swapped: put the certificate into tls.crt, and the key into tls.key"
-	case matching(certs, strayKeys) >= 0:
+	case indexOfMatchingCert(certs, strayKeys) >= 0:
 		return "the key is in tls.crt: move it to tls.key"
-	case matching(strayCerts, keys) >= 0:
+	case indexOfMatchingCert(strayCerts, keys) >= 0:
 		return "the key's certificate is in tls.key: move it to the beginning of tls.crt"
 	}
 	return cmp.Or(whyOtherFormat("tls.crt", crt), whyOtherFormat("tls.key", key))
@@ -42,8 +43,9 @@ func whyUnusable(crt, key []byte) string {
 func isCertificate(b *pem.Block) bool { return b.Type == "CERTIFICATE" }
 func isKey(b *pem.Block) bool         { return strings.HasSuffix(b.Type, "PRIVATE KEY") }
 
-// blocksOf returns the first PEM blocks of a kind. Their number is limited, because matching tries all combinations.
-func blocksOf(text []byte, is func(*pem.Block) bool) (out []*pem.Block) {
+// pemBlocks returns up to maxChain PEM blocks for which is returns true. The limit exists because indexOfMatchingCert
+// tries all combinations.
+func pemBlocks(text []byte, is func(*pem.Block) bool) (out []*pem.Block) {
 	for block, rest := pem.Decode(text); block != nil && len(out) < maxChain; block, rest = pem.Decode(rest) {
 		if is(block) {
 			out = append(out, block)
@@ -52,8 +54,8 @@ func blocksOf(text []byte, is func(*pem.Block) bool) (out []*pem.Block) {
 	return out
 }
 
-// matching returns the index of the first certificate that belongs to one of the keys, or -1.
-func matching(certs, keys []*pem.Block) int {
+// indexOfMatchingCert returns the index of the first certificate that belongs to one of the keys, or -1.
+func indexOfMatchingCert(certs, keys []*pem.Block) int {
 	return slices.IndexFunc(certs, func(cert *pem.Block) bool {
 		return slices.ContainsFunc(keys, func(key *pem.Block) bool {
 			_, err := tls.X509KeyPair(pem.EncodeToMemory(cert), pem.EncodeToMemory(key))
@@ -64,7 +66,8 @@ func matching(certs, keys []*pem.Block) int {
 
 const pemBegin = "-----BEGIN "
 
-// whyNotPEM returns how the text in a place is encoded wrongly, and what to do, or "" if it finds no such fault.
+// whyNotPEM returns what is wrong with the encoding of text, and how to fix it, or "" if it finds no fault. place names
+// the text in the message.
 func whyNotPEM(place string, text []byte) string {
 	decoded, _ := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	begun := bytes.Count(text, []byte(pemBegin))
@@ -95,24 +98,25 @@ func isDER(b []byte) bool {
 	return err == nil && len(rest) == 0 && v.Tag == asn1.TagSequence
 }
 
-// otherFormats says, by the type of a PEM block that Envoy cannot read, what it is and what to do.
-var otherFormats = map[string]string{
-	"ENCRYPTED PRIVATE KEY": encryptedKey,
+// unsupportedPEMTypes maps each PEM block type that Envoy cannot read to a description and a fix.
+var unsupportedPEMTypes = map[string]string{
+	"ENCRYPTED PRIVATE KEY": msgEncryptedKey,
 	"OPENSSH PRIVATE KEY":   "holds a key in the format of OpenSSH: convert it with `ssh-keygen -p -m PKCS8`",
 	"PKCS7":                 "holds a PKCS#7 bundle: convert it with `openssl pkcs7 -print_certs`",
 	"TRUSTED CERTIFICATE":   "holds a TRUSTED CERTIFICATE of OpenSSL: convert it with `openssl x509`",
 	"CERTIFICATE REQUEST":   "holds a certificate request: use the certificate that was issued for it",
 }
 
-const encryptedKey = "holds an encrypted key: decrypt it with `openssl pkey`"
+const msgEncryptedKey = "holds an encrypted key: decrypt it with `openssl pkey`"
 
-// whyOtherFormat returns which PEM block in a place has a format that Envoy cannot read, or "" if none has.
+// whyOtherFormat describes the first PEM block in text whose format Envoy cannot read, or returns "" if there is none.
+// place names the text in the message.
 func whyOtherFormat(place string, text []byte) string {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return place + " " + encryptedKey
+			return place + " " + msgEncryptedKey
 		}
-		if why, ok := otherFormats[block.Type]; ok {
+		if why, ok := unsupportedPEMTypes[block.Type]; ok {
 			return place + " " + why
 		}
 	}

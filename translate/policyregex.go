@@ -12,32 +12,34 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The matches of an AccessPolicy become regular expressions, which count towards the regexBudget of its target.
-// Reporting policies have a budget of their own, so that they take nothing from what decides about answers.
+// The matches of an AccessPolicy become regular expressions, which count towards the regexBudget of the policy's
+// target. Policies in Report mode have a separate budget, so that they cannot use up the budget of anything that
+// affects responses.
 
 const (
-	tooManyExpressions = "its matches need more regular expressions than its target has room for: list fewer or " +
+	msgTooManyRegexes = "its matches need more regular expressions than its target has room for: list fewer or " +
 		"shorter paths and header values"
-	tooManyCopies = tooManyExpressions + ", give the rule fewer matches, or split the route"
+	msgTooManyRegexCopies = msgTooManyRegexes + ", give the rule fewer matches, or split the route"
 )
 
 // guarded is a compiled AccessPolicy with the cost of one copy of its regular expressions.
 type guarded struct {
 	*feature.Guard
-	work int
+	regexCost int
 }
 
-// weigh returns a policy with its cost, and makes it invalid if no target could afford that.
-func weigh(g *feature.Guard) guarded {
+// withRegexCost computes the cost of a policy's regular expressions. It marks the policy invalid if the cost exceeds
+// the budget of any possible target.
+func withRegexCost(g *feature.Guard) guarded {
 	out := guarded{Guard: g}
 	for _, expr := range g.Expressions {
-		// Go's expressions lack \C, which stands for any byte.
+		// Go's regexp syntax lacks \C, which matches any byte.
 		if parsed, err := syntax.Parse(latin1(strings.ReplaceAll(expr, `\C`, ".")), syntax.Perl); err == nil {
-			out.work += programSize(parsed)
+			out.regexCost += programSize(parsed)
 		}
-		out.work += len(expr)
-		if out.work > maxRegexWork {
-			g.Problems = append(g.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), tooManyExpressions))
+		out.regexCost += len(expr)
+		if out.regexCost > maxRegexWork {
+			g.Problems = append(g.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), msgTooManyRegexes))
 			break
 		}
 	}
@@ -48,31 +50,32 @@ func weigh(g *feature.Guard) guarded {
 		g.Problems = append(g.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), why))
 	}
 	if len(g.Problems) > 0 {
-		out.work = 0 // it does not run
+		out.regexCost = 0 // An invalid policy does not run.
 	}
 	return out
 }
 
-// chargeGuards charges the route for the enforced policies of a rule, and reports whether it can afford them.
+// chargeGuards charges the regular expressions of a rule's enforced policies to the route's budget, and reports whether
+// they fit.
 func (r *ruleCompiler) chargeGuards(a *action) (ok bool) {
-	work, copies := 0, r.copies(a)
+	work, copies := 0, r.envoyRouteCount(a)
 	for _, g := range a.guards {
-		work, copies = work+g.work, copies+len(g.Paths)
+		work, copies = work+g.regexCost, copies+len(g.Paths)
 	}
 	if r.spec.regexes.spend(work*copies) != nil {
-		r.refuse("UnsupportedValue", "AccessPolicy: "+tooManyCopies)
+		r.refuse("UnsupportedValue", "AccessPolicy: "+msgTooManyRegexCopies)
 		return false
 	}
 	return true
 }
 
-// chargeListener returns a policy as the record of a Gateway or a ListenerSet lists it. One whose copies the budget
-// cannot afford is invalid there.
+// chargeListener charges the copies of a policy to the budget, and returns the policy's entry for the record of a
+// Gateway or a ListenerSet. If the copies do not fit, the entry marks the policy as invalid.
 func (b *regexBudget) chargeListener(g guarded, section string, copies int) record.Attached {
-	if b.spend(g.work*copies) == nil {
-		return listenerGuard(g.Guard, section)
+	if b.spend(g.regexCost*copies) == nil {
+		return listenerAccessEntry(g.Guard, section)
 	}
 	invalid := *g.Guard
-	invalid.Problems = []record.Problem{accepted(string(gatewayv1.PolicyReasonInvalid), tooManyExpressions)}
-	return listenerGuard(&invalid, section)
+	invalid.Problems = []record.Problem{accepted(string(gatewayv1.PolicyReasonInvalid), msgTooManyRegexes)}
+	return listenerAccessEntry(&invalid, section)
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// keptPolicySpec returns the spec of a policy for its record, nil = none. A spec only refers to credentials.
+// keptPolicySpec returns the spec to store in a policy's record, or nil to store none. A spec refers to credentials but
+// never contains them.
 func (v *view) keptPolicySpec(p *attach.Policy) []byte {
 	if !v.c.cfg.KeepSpecs || !v.c.cfg.Allows(format.Policies) {
 		return nil
@@ -25,8 +26,8 @@ func (v *view) keptPolicySpec(p *attach.Policy) []byte {
 	return nil
 }
 
-// committedSpec reads the spec in the committed record of a policy, and returns the version that it is from. It returns
-// false if the record does not have the whole spec of that object.
+// committedSpec decodes the spec from a policy's committed record, and returns the object version that the spec belongs
+// to. It returns false if the record does not hold the complete spec of that object.
 func (c *Compiler) committedSpec(policy record.Object, spec any) (record.Object, bool) {
 	if c.cfg.Committed == nil {
 		return record.Object{}, false
@@ -34,16 +35,16 @@ func (c *Compiler) committedSpec(policy record.Object, spec any) (record.Object,
 	var last record.Policy
 	k := record.Attached{Policy: policy}.Key(c.cfg.Cluster)
 	if record.Unmarshal(c.cfg.Committed(k), &last) != nil || last.Object.UID != policy.UID ||
-		abridged.Match(last.Spec) || json.Unmarshal(last.Spec, spec) != nil {
+		abridgedPattern.Match(last.Spec) || json.Unmarshal(last.Spec, spec) != nil {
 		return record.Object{}, false
 	}
 	return last.Object, true
 }
 
-// abridged finds what abridge leaves of a long text.
-var abridged = regexp.MustCompile(`"\(\d+ bytes, \w+\)"`)
+// abridgedPattern matches the placeholder that abridge puts in place of a long string.
+var abridgedPattern = regexp.MustCompile(`"\(\d+ bytes, \w+\)"`)
 
-// abridge replaces long texts, such as pages, by their size and hash.
+// abridge replaces long strings, such as error pages, with their size and hash.
 func abridge(v any) any {
 	const longest = 256
 	switch v := v.(type) {

@@ -8,14 +8,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 )
 
-// answersBesideCORS reports whether an action has CORS, but answers by itself. Envoy's filter skips a route without a
-// cluster, so such a route sets the headers itself, and another one takes its preflights.
+// answersBesideCORS reports whether an action has CORS and responds without a backend. Envoy's CORS filter skips a
+// route that has no cluster. So the route sets the CORS headers itself, and a separate route handles its preflight
+// requests.
 func (a *action) answersBesideCORS() bool {
 	return a.corsOfAnswers && a.filters.Any(feature.Answers) && a.filters.Any(feature.AnswersPreflights)
 }
 
-// preflights returns the action for the CORS preflights of a match, and the match whose requests they ask about. The
-// action is nil if the route of the match takes them itself.
+// preflights returns the action for the CORS preflight requests of a match, and the match for the requests that the
+// preflights ask about. The action is nil if the match's own route handles the preflights.
 func (a *action) preflights(m *gatewayv1.HTTPRouteMatch) (*action, *gatewayv1.HTTPRouteMatch) {
 	if !a.answersBesideCORS() {
 		if a.filters.Any(feature.AnswersPreflights) && (a.grpc || excludesPreflights(m)) {
@@ -28,9 +29,9 @@ func (a *action) preflights(m *gatewayv1.HTTPRouteMatch) (*action, *gatewayv1.HT
 		asked.Method = nil
 	}
 	out := &action{response: a.response, guards: a.guards, grpc: a.grpc,
-		shares: []share{{cluster: InvalidCluster, weight: 1}}} // the filter answers first
+		shares: []share{{cluster: InvalidCluster, weight: 1}}} // never used: the CORS filter responds first
 	out.filters = slices.DeleteFunc(slices.Clone(a.filters), func(f feature.Filter) bool {
-		return f.Does&feature.AnswersPreflights == 0
+		return f.Traits&feature.AnswersPreflights == 0
 	})
 	return out, &asked
 }

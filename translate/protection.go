@@ -6,8 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Protection returns what identifies the AccessPolicies that an earlier content of a route would have among the objects
-// of events, "" = none. It equals record.AccessIn of the newest content if the same requests pass the same policies.
+// Protection returns a hash of the AccessPolicies that would apply to an earlier content of a route, given the objects
+// in events. It returns "" if no policy would apply. The hash equals record.AccessIn of the newest content if both
+// contents apply the same policies to the same requests.
 func Protection(cfg Config, events []event.Event, earlier record.Content) string {
 	var route record.Route
 	if record.UnmarshalWhole(earlier.Payload, &route) != nil {
@@ -18,15 +19,15 @@ func Protection(cfg Config, events []event.Event, earlier record.Content) string
 	v.c.Apply(events)
 	if f := factOfSpec(route); f != nil {
 		compileSpec(v, f)
-	} else if len(v.enforcing(v.ownPolicies(kindAccess, route.Object))) > 0 {
-		return record.ReasonNotEnforced // without its spec, it cannot be compiled with them
+	} else if len(v.enforcedPolicies(v.policiesTargeting(kindAccess, route.Object))) > 0 {
+		return record.ReasonNotEnforced // Without its spec, the route cannot be recompiled with the policies.
 	}
 	return v.access
 }
 
-// Foresee returns the routing that an earlier content of a route would have among the objects of events, once all its
-// AccessPolicies can be enforced. Only the owner of a shard reads their Secrets, so the settings of such policies are
-// taken from known contents of the route. The result is for comparisons, and must never be served.
+// Foresee predicts how an earlier content of a route would route requests, given the objects in events, once all its
+// AccessPolicies can be enforced. Only the shard's owner reads the policies' Secrets, so Foresee takes the settings of
+// those policies from the known contents of the route. The result is only for comparison, and must never be served.
 func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Content,
 	known []record.Content) record.Content {
 	var route record.Route
@@ -37,7 +38,7 @@ func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Co
 	v := &view{c: New(cfg), assumed: map[string][]record.Setting{}}
 	for _, c := range known {
 		var other struct{ Policies []record.Attached }
-		_ = record.Unmarshal(c.Payload, &other) // without its settings, a policy counts as weaker
+		_ = record.Unmarshal(c.Payload, &other) // On error, the policy has no settings and counts as weaker.
 		for _, a := range other.Policies {
 			if a.Guard != nil && a.Guard.Problem == nil && v.assumed[a.Policy.Name] == nil {
 				v.assumed[a.Policy.Name] = a.Settings
@@ -49,22 +50,24 @@ func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Co
 	return pack(key, compiled{value: route, refs: refsOfRoute(route)}).Content()
 }
 
-// assume returns a policy as Foresee takes it. In all other units, it returns the policy itself.
-func (v *view) assume(g *feature.Guard) *feature.Guard {
+// withAssumedSettings replaces an invalid policy with a valid policy that has the settings which Foresee assumes.
+// Outside Foresee, it returns g unchanged.
+func (v *view) withAssumedSettings(g *feature.Guard) *feature.Guard {
 	if v.assumed == nil || len(g.Problems) == 0 {
 		return g
 	}
-	return &feature.Guard{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, Reports: g.Reports, Allows: g.Allows,
+	return &feature.Guard{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, ReportOnly: g.ReportOnly, Allows: g.Allows,
 		Settings: v.assumed[g.Policy.Name]}
 }
 
-// Closed returns a content of a route that answers no request, until the owner of its shard compiles it again.
+// Closed returns a form of a route's content that denies all requests. It is used until the shard's owner compiles the
+// route again.
 func Closed(route record.Key, c record.Content) record.Content {
 	return closePut(Put{Key: route, Payload: c.Payload}, "its AccessPolicies are being compiled").Content()
 }
 
-// Weakens reports whether an earlier content of a route (see SetEarlier) cannot be served, because other requests
-// would pass the route's AccessPolicies with it.
+// Weakens reports whether an earlier content of a route (see SetEarlier) must not be served, because it would apply the
+// route's AccessPolicies to different requests than the newest content does.
 func (c *Compiler) Weakens(route record.Key, earlier record.Content) bool {
 	_, postponed := c.backlog.since[route]
 	newest, old := c.results[route], c.results[route.Earlier(earlier.Hash)]

@@ -21,11 +21,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// RateLimitServices says where the proxies of each cluster reach the service for global rate limits. Records of
-// Gateways carry the address, so edge replicas need no setting. The zero value means that no cluster has one.
+// RateLimitServices holds the address of the global rate limit service for the proxies of each cluster. Gateway records
+// carry the address, so edge replicas need no setting of their own. The zero value means that no cluster has a service.
 type RateLimitServices struct {
-	byCluster map[string]*record.RateLimitService // "" = of all others
-	trust     []byte
+	byCluster map[string]*record.RateLimitService // the key "" is the default for all other clusters
+	caPEM     []byte
 }
 
 // SetAddresses sets the addresses, each of the form [CLUSTER=]grpc://HOST:PORT, or with grpcs for TLS.
@@ -68,20 +68,20 @@ func parseRateLimitService(address string) (*record.RateLimitService, error) {
 
 // SetTrust sets the PEM certificates that proxies trust for addresses with TLS.
 func (s *RateLimitServices) SetTrust(text string) error {
-	s.trust = nil
+	s.caPEM = nil
 	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
 			return errors.New("it has a PEM block that is no certificate: remove that")
 		}
-		s.trust = append(s.trust, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+		s.caPEM = append(s.caPEM, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
 	}
-	if s.trust == nil {
+	if s.caPEM == nil {
 		return errors.New("it has no PEM certificate: give the text, not the name of a file")
 	}
 	return nil
 }
 
-// rateLimitService returns the service of the cluster's Gateways, nil = none.
+// rateLimitService returns the rate limit service for the cluster's Gateways, or nil if there is none.
 func (c Config) rateLimitService() *record.RateLimitService {
 	all := c.RateLimitServices
 	if all == nil || !c.Allows(format.Policies) {
@@ -92,16 +92,18 @@ func (c Config) rateLimitService() *record.RateLimitService {
 		return service
 	}
 	out := *service
-	out.Trust = all.trust
+	out.Trust = all.caPEM
 	return &out
 }
 
-// uncounted returns the problem of an AccessPolicy whose global limits no service counts, if it is one.
-func uncounted(v *view, p *attach.Policy) []record.Problem {
+// missingRateLimitService returns a problem if an AccessPolicy has global rate limits but the cluster has no rate limit
+// service.
+func missingRateLimitService(v *view, p *attach.Policy) []record.Problem {
 	cfg := v.c.cfg
 	global := func(l policyv1.RateLimit) bool { return l.Scope == policyv1.ScopeGlobal }
-	if cfg.RateLimitServices == nil || cfg.rateLimitService() != nil || !cfg.Allows(format.Policies) || v.reports(p) ||
-		specOf[policyv1.AccessPolicySpec](p).Global != nil || // Its status names the Gateways without a service.
+	if cfg.RateLimitServices == nil || cfg.rateLimitService() != nil || !cfg.Allows(format.Policies) ||
+		v.isReportOnly(p) ||
+		specOf[policyv1.AccessPolicySpec](p).Global != nil || // A global policy's status names the Gateways instead.
 		!slices.ContainsFunc(specOf[policyv1.AccessPolicySpec](p).RateLimits, global) {
 		return nil
 	}

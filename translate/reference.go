@@ -10,11 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The Gateway API allows any text as the name in a reference. The keys of records join names with separators, so such a
-// text could spell the key of another record, such as that of a policy's credentials. A reference therefore becomes a
-// key only by way of refer.
+// The Gateway API allows any string as the name in a reference. Record keys join names with separators, so a crafted
+// name could spell the key of another record, such as the record with a policy's credentials. A reference must
+// therefore pass through view.refer before it becomes a key.
 
-// referent is an object that a reference may use.
+// referent is the target of a reference that view.refer has validated.
 type referent struct{ cluster, namespace, name string }
 
 // key returns the key of a record that is compiled from the object.
@@ -27,8 +27,8 @@ func (r referent) asCause(kind, part string) record.Cause {
 	return record.Cause{Kind: kind, Namespace: r.namespace, Name: r.name, Part: part}
 }
 
-// refer checks a reference to an object of a namespace, nil = that of from. invalid is the reason of the problem if no
-// object can have its name.
+// refer validates a reference and checks that it is permitted. A nil namespace means the namespace of from. invalid is
+// the problem's reason if the reference has a name that no object can have.
 func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Namespace, name gatewayv1.ObjectName,
 	invalid string) (referent, *record.Problem) {
 	to := referent{v.c.cfg.Cluster, cmp.Or(string(value(namespace)), from.Namespace), string(name)}
@@ -44,7 +44,8 @@ func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Names
 	return to, nil
 }
 
-// isName reports whether a text has only the characters of the names of namespaces and of the objects in them.
+// isName reports whether text contains only characters that are valid in the names of namespaces and namespaced
+// objects.
 func isName(text string) bool {
 	return strings.Trim(text, ".") != "" && !strings.ContainsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '.' && r != '_'

@@ -9,40 +9,42 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 )
 
-// An AccessPolicy in the mode Report changes no answer. It replaces no other policy, is no part of what identifies an
-// object's protection, and is left out where it cannot run. It runs first, before a login removes the credentials.
+// An AccessPolicy in Report mode never changes a response. It replaces no other policy, is not part of an object's
+// Access hash, and is omitted where it cannot run. It runs first, before authentication removes the credentials.
 
-// reports reports whether a policy only reports. Below the level of that mode, it is an invalid policy like any other.
-func (v *view) reports(p *attach.Policy) bool {
+// isReportOnly reports whether a policy is in Report mode. Below the format level that introduced the mode, the policy
+// is treated like any other invalid policy.
+func (v *view) isReportOnly(p *attach.Policy) bool {
 	return specOf[policyv1.AccessPolicySpec](p).Mode == policyv1.ModeReport && p.Unreadable == "" &&
 		v.c.cfg.Allows(format.AccessRules)
 }
 
-// ofTarget compiles a policy for the record of a target, which does not wait for what a reporting policy refers to.
-func (v *view) ofTarget(p *attach.Policy) guarded {
+// compileForTarget compiles a policy for the record of its target. The target does not wait for the objects that a
+// policy in Report mode refers to.
+func (v *view) compileForTarget(p *attach.Policy) guarded {
 	incomplete := v.incomplete
-	g := v.guard(p)
-	if g.Reports {
+	g := v.compileAccess(p)
+	if g.ReportOnly {
 		v.lateReport, v.incomplete = v.lateReport || v.incomplete, incomplete
 	}
 	return g
 }
 
-// namesReport reports whether a name is that of a reporting policy.
-func (v *view) namesReport(namespace, name string) bool {
+// namesReportOnlyPolicy reports whether the named AccessPolicy is in Report mode.
+func (v *view) namesReportOnlyPolicy(namespace, name string) bool {
 	p := fact[attach.Policy](v, kindAccess, namespace, name)
-	return p != nil && v.reports(p)
+	return p != nil && v.isReportOnly(p)
 }
 
-// enforcing returns the policies that do not only report.
-func (v *view) enforcing(all attach.Candidates) attach.Candidates {
-	return slices.DeleteFunc(slices.Clone(all), v.reports)
+// enforcedPolicies returns the policies that are not in Report mode.
+func (v *view) enforcedPolicies(all attach.Candidates) attach.Candidates {
+	return slices.DeleteFunc(slices.Clone(all), v.isReportOnly)
 }
 
-// splitReports returns the policies of a rule that only report, and the others.
-func (v *view) splitReports(all []applied) (reporting, enforcing []applied) {
+// splitByMode splits the policies of a rule into the policies in Report mode and the enforced policies.
+func (v *view) splitByMode(all []appliedPolicy) (reporting, enforcing []appliedPolicy) {
 	for _, p := range all {
-		if v.reports(p.Policy) {
+		if v.isReportOnly(p.Policy) {
 			reporting = append(reporting, p)
 		} else {
 			enforcing = append(enforcing, p)
@@ -51,26 +53,27 @@ func (v *view) splitReports(all []applied) (reporting, enforcing []applied) {
 	return reporting, enforcing
 }
 
-// addReports puts the rule's reporting policies before the others of an action, as far as these leave them slots.
+// addReports inserts the rule's Report-mode policies before the action's enforced policies, as long as filter slots
+// remain.
 func (r *ruleCompiler) addReports(a *action) {
-	policies, _ := r.view.splitReports(r.policies.access[r.index])
+	policies, _ := r.view.splitByMode(r.policies.access[r.index])
 	if len(policies) == 0 {
 		return
 	}
 	added := 0
 	for _, p := range policies {
-		g := r.view.ofTarget(p.Policy)
-		attached := attachGuard(g.Guard, p.section)
+		g := r.view.compileForTarget(p.Policy)
+		attached := accessEntry(g.Guard, p.section)
 		switch {
 		case attached.Guard.Idle != "":
-			r.policies.note(attached, r.index)
+			r.policies.addForRule(attached, r.index)
 		case a.usedSlots()+len(g.Stages) > envoy.RouteSlots:
-			r.policies.entry(attached).Guard.Idle = "a rule has too few steps left for it, so it reports nothing " +
+			r.policies.ensureEntry(attached).Guard.Idle = "a rule has too few steps left for it, so it reports nothing " +
 				"there: let it target the Gateway, or remove another policy"
-		case r.spec.reported.spend(g.work*r.copies(a)) != nil:
-			r.policies.entry(attached).Guard.Idle = "it reports nothing in a rule, because " + tooManyCopies
+		case r.spec.reported.spend(g.regexCost*r.envoyRouteCount(a)) != nil:
+			r.policies.ensureEntry(attached).Guard.Idle = "it reports nothing in a rule, because " + msgTooManyRegexCopies
 		default:
-			r.policies.note(attached, r.index)
+			r.policies.addForRule(attached, r.index)
 			a.guards, added = slices.Insert(a.guards, added, g), added+1
 		}
 	}

@@ -16,108 +16,110 @@ import (
 
 // routePolicies are the policies of one route.
 type routePolicies struct {
-	access   [][]applied // by rule
-	stray    []*stray    // by rule: see strayPolicy
-	identity []string    // the headers that the checks of any rule set: see identity.go
-	traffic  attach.Candidates
-	attached []record.Attached
+	access          [][]appliedPolicy // AccessPolicies, by rule
+	missingSections []*missingSection // by rule; see findMissingSection
+	identityHeaders []string          // headers that the auth checks of any rule set; see identity.go
+	traffic         attach.Candidates
+	attached        []record.Attached
 }
 
-// applied is a policy with the section by which it applies to a rule, "" = it targets the whole route.
-type applied struct {
+// appliedPolicy is a policy together with the section name through which it applies to a rule. The section is empty if
+// the policy targets the whole route.
+type appliedPolicy struct {
 	*attach.Policy
 	section string
 }
 
-// targeted returns the AccessPolicies that a rule has by their targets: its own, or else those of the whole route. Its
-// own replace these only if one of them is enforced.
-func (v *view) targeted(all attach.Candidates, route record.Object, rule string) (out []applied) {
-	target := ruleOf(route, rule)
-	if v.enforcing(all).Winner(target) == nil {
-		for _, p := range all.All(target.Whole()) {
-			out = append(out, applied{p, ""})
+// policiesForRule returns the AccessPolicies that apply to a rule through their targetRefs. The rule's own policies
+// replace the policies of the whole route, but only if at least one of the rule's policies is enforced.
+func (v *view) policiesForRule(all attach.Candidates, route record.Object, rule string) (out []appliedPolicy) {
+	target := ruleTarget(route, rule)
+	if v.enforcedPolicies(all).Winner(target) == nil {
+		for _, p := range all.All(target.WithoutSection()) {
+			out = append(out, appliedPolicy{p, ""})
 		}
 	}
 	for _, p := range all.All(target) {
-		if !slices.Contains(out, applied{p, ""}) {
-			out = append(out, applied{p, rule})
+		if !slices.Contains(out, appliedPolicy{p, ""}) {
+			out = append(out, appliedPolicy{p, rule})
 		}
 	}
 	return out
 }
 
-func ruleOf(route record.Object, rule string) attach.Target {
+func ruleTarget(route record.Object, rule string) attach.Target {
 	target := targetOfObject(route)
 	target.Section = rule
 	return target
 }
 
-// readPolicies finds the policies of a route, and sets view.access. If a rule has an AccessPolicy of its own, the
-// matches of all rules decide which requests pass it, so they count as a part of the route's protection.
+// readPolicies finds the policies of a route, and sets view.access. If any rule has its own AccessPolicy, the matches
+// of all rules decide which requests that policy checks. The matches then count as a part of the route's protection.
 func readPolicies(v *view, spec *routeSpec) *routePolicies {
-	out := &routePolicies{traffic: v.ownPolicies(kindTrafficPolicy, spec.object)}
-	access := v.ownPolicies(kindAccess, spec.object)
+	out := &routePolicies{traffic: v.policiesTargeting(kindTrafficPolicy, spec.object)}
+	access := v.policiesTargeting(kindAccess, spec.object)
 	var versions []string
-	for _, p := range v.targeted(v.enforcing(access), spec.object, "") {
+	for _, p := range v.policiesForRule(v.enforcedPolicies(access), spec.object, "") {
 		versions = append(versions, accessVersion(p.Policy))
 	}
 	byRule, names := false, make([]string, len(spec.rules))
 	for i := range spec.rules {
 		names[i] = string(value(spec.rules[i].Name))
 	}
-	out.identity = identityHeaders(access...)
+	out.identityHeaders = identityHeaders(access...)
 	for i := range spec.rules {
-		all := v.targeted(access, spec.object, names[i])
-		stray := v.strayPolicy(access, ruleOf(spec.object, names[i]), names)
-		out.stray = append(out.stray, stray)
+		all := v.policiesForRule(access, spec.object, names[i])
+		stray := v.findMissingSection(access, ruleTarget(spec.object, names[i]), names)
+		out.missingSections = append(out.missingSections, stray)
 		if stray != nil {
-			versions = append(versions, stray.access)
+			versions = append(versions, stray.hashInput)
 		}
-		ofRule := func(a applied) bool { return a.section != "" && !v.reports(a.Policy) }
+		ofRule := func(a appliedPolicy) bool { return a.section != "" && !v.isReportOnly(a.Policy) }
 		byRule = byRule || stray != nil || slices.ContainsFunc(all, ofRule)
 		for _, name := range namedPolicies(&spec.rules[i]) {
-			byRule = byRule || !v.namesReport(spec.object.Namespace, name)
+			byRule = byRule || !v.namesReportOnlyPolicy(spec.object.Namespace, name)
 			p := fact[attach.Policy](v, kindAccess, spec.object.Namespace, name)
-			if p != nil && !slices.ContainsFunc(all, func(a applied) bool { return a.Object == p.Object }) {
-				all, out.identity = append(all, applied{p, names[i]}), append(out.identity, identityHeaders(p)...)
+			if p != nil && !slices.ContainsFunc(all, func(a appliedPolicy) bool { return a.Object == p.Object }) {
+				all = append(all, appliedPolicy{p, names[i]})
+				out.identityHeaders = append(out.identityHeaders, identityHeaders(p)...)
 			}
 		}
 		out.access = append(out.access, all)
-		out.identity = append(out.identity, v.filterIdentities(spec.object, &spec.rules[i])...)
+		out.identityHeaders = append(out.identityHeaders, v.filterIdentityHeaders(spec.object, &spec.rules[i])...)
 	}
 	for i := 0; byRule && i < len(spec.rules); i++ {
 		named := slices.DeleteFunc(namedPolicies(&spec.rules[i]), func(name string) bool {
-			return v.namesReport(spec.object.Namespace, name)
+			return v.namesReportOnlyPolicy(spec.object.Namespace, name)
 		})
 		versions = append(versions, string(mustJSON(spec.rules[i].Matches)), fmt.Sprint(named))
-		_, enforced := v.splitReports(out.access[i])
+		_, enforced := v.splitByMode(out.access[i])
 		for _, p := range enforced {
 			versions = append(versions, accessVersion(p.Policy))
 		}
 	}
-	v.setAccess(versions)
+	v.setAccessHash(versions)
 	return out
 }
 
 // namedPolicies returns the AccessPolicies that the filters of a rule name.
 func namedPolicies(rule *gatewayv1.HTTPRouteRule) (out []string) {
 	for _, f := range rule.Filters {
-		if filterkind.Names(&f, kindAccess) {
+		if filterkind.RefersToKind(&f, kindAccess) {
 			out = append(out, string(f.ExtensionRef.Name))
 		}
 	}
 	return out
 }
 
-// note lists a policy for a rule in the record of the route.
-func (p *routePolicies) note(a record.Attached, rule int) {
-	if e := p.entry(a); !slices.Contains(e.Rules, rule) {
+// addForRule records in the route's record that a policy applies to a rule.
+func (p *routePolicies) addForRule(a record.Attached, rule int) {
+	if e := p.ensureEntry(a); !slices.Contains(e.Rules, rule) {
 		e.Rules = append(e.Rules, rule)
 	}
 }
 
-// entry returns a policy as the record of the route lists it, and adds it if it is new.
-func (p *routePolicies) entry(a record.Attached) *record.Attached {
+// ensureEntry returns the entry for a policy in the route's record, and adds the entry if it is missing.
+func (p *routePolicies) ensureEntry(a record.Attached) *record.Attached {
 	at := slices.IndexFunc(p.attached, func(b record.Attached) bool {
 		return a.Policy == b.Policy && a.Section == b.Section
 	})
@@ -129,16 +131,17 @@ func (p *routePolicies) entry(a record.Attached) *record.Attached {
 
 // guard adds the enforced AccessPolicies of the rule to its action, and reports whether all can be enforced.
 func (r *ruleCompiler) guard(a *action) (ok bool) {
-	stray := r.policies.stray[r.index]
+	stray := r.policies.missingSections[r.index]
 	ok = stray == nil
 	if !ok {
 		r.note(&stray.Problem)
 	}
-	_, enforced := r.view.splitReports(r.policies.access[r.index])
-	for _, p := range headerplan.Order(enforced, func(p applied) headerplan.Check { return checkOf(p.Policy) }) {
-		g := r.view.guard(p.Policy)
-		attached := attachGuard(g.Guard, p.section)
-		r.policies.note(attached, r.index)
+	_, enforced := r.view.splitByMode(r.policies.access[r.index])
+	for _, p := range headerplan.Order(enforced,
+		func(p appliedPolicy) headerplan.Check { return headerCheckOf(p.Policy) }) {
+		g := r.view.compileAccess(p.Policy)
+		attached := accessEntry(g.Guard, p.section)
+		r.policies.addForRule(attached, r.index)
 		if attached.Guard.Problem != nil {
 			r.note(attached.Guard.Problem)
 			ok = false
@@ -146,13 +149,13 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 		a.guards = append(a.guards, g)
 	}
 	if r.view.c.cfg.Allows(format.Policies) {
-		a.claimed = r.policies.identity
+		a.claimed = r.policies.identityHeaders
 	}
 	return ok
 }
 
-// ownPaths returns the matches for the paths that the filters of the rule's policies answer themselves, such as the
-// callback of a login. They belong to the first rule that has the policy.
+// ownPaths returns the matches for the paths that the filters of the rule's policies respond to themselves, such as the
+// OIDC callback. Only the first rule that has a policy gets these matches.
 func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
 	for _, g := range a.guards {
 		for _, own := range g.Paths {
@@ -168,29 +171,30 @@ func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
 	return out
 }
 
-// guardStream lists the AccessPolicies of a TLSRoute, TCPRoute or UDPRoute in its record.
+// guardStream adds the AccessPolicies of a TLSRoute, TCPRoute or UDPRoute to its record. The route fails closed if a
+// policy cannot be enforced.
 func guardStream(v *view, out *record.Route) {
 	if len(out.Rules) == 0 {
 		return
 	}
-	all, rule := v.ownPolicies(kindAccess, out.Object), out.Rules[0].Name
+	all, rule := v.policiesTargeting(kindAccess, out.Object), out.Rules[0].Name
 	refuse := func(why *record.Problem) {
-		out.Problems, out.Rules[0] = append(out.Problems, *why), closeRule(out.Rules[0])
+		out.Problems, out.Rules[0] = append(out.Problems, *why), failClosedRule(out.Rules[0])
 	}
 	var versions []string
-	if why := v.strayPolicy(all, ruleOf(out.Object, rule), []string{rule}); why != nil {
-		versions = append(versions, why.access)
+	if why := v.findMissingSection(all, ruleTarget(out.Object, rule), []string{rule}); why != nil {
+		versions = append(versions, why.hashInput)
 		refuse(&why.Problem)
 	}
-	policies := v.targeted(all, out.Object, rule)
-	_, enforced := v.splitReports(policies)
+	policies := v.policiesForRule(all, out.Object, rule)
+	_, enforced := v.splitByMode(policies)
 	for _, p := range enforced {
 		versions = append(versions, accessVersion(p.Policy))
 	}
-	v.setAccess(versions)
+	v.setAccessHash(versions)
 	out.Access = v.access
 	for _, p := range policies {
-		attached := attachGuard(v.ofTarget(p.Policy).Guard, p.section)
+		attached := accessEntry(v.compileForTarget(p.Policy).Guard, p.section)
 		attached.Rules = []int{0}
 		if attached.Guard.Reports {
 			attached.Guard.Idle, attached.Guard.Refs = "the mode Report needs HTTP, so it reports nothing here", nil

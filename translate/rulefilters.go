@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// filters reads the filters of a rule or of a backend into a, in order. It passes the problems to refuse, and reports
-// whether there were none.
+// filters reads the filters of a rule or of a backend into a, in order. It calls refuse for each problem, and reports
+// whether all filters are valid.
 func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, refuse func(record.Problem)) bool {
 	ok := true
 	for i := range filters {
@@ -32,7 +32,7 @@ func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, r
 			ok = false
 		}
 	}
-	if err := a.filters.Conflict(); err != nil {
+	if err := a.filters.CheckConflicts(); err != nil {
 		refuse(accepted("IncompatibleFilters", err.Error()))
 		ok = false
 	}
@@ -42,7 +42,7 @@ func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, r
 // filterSpec returns a filter of a route together with the RouteFilter that it names.
 func (v *view) filterSpec(route record.Object, f *gatewayv1.HTTPRouteFilter) filterkind.Spec {
 	out := filterkind.Spec{HTTPRouteFilter: f}
-	if filterkind.Names(f, policyv1.KindRouteFilter) {
+	if filterkind.RefersToKind(f, policyv1.KindRouteFilter) {
 		p := fact[attach.Policy](v, policyv1.KindRouteFilter, route.Namespace, string(f.ExtensionRef.Name))
 		if p != nil {
 			out.RouteFilter = specOf[policyv1.RouteFilterSpec](p)
@@ -51,7 +51,7 @@ func (v *view) filterSpec(route record.Object, f *gatewayv1.HTTPRouteFilter) fil
 	return out
 }
 
-// readFilter reads a filter into an action, and holds the filter to its row in the table of package filterkind.
+// readFilter reads a filter into an action, and checks the filter against its entry in package filterkind.
 func (r *ruleCompiler) readFilter(read filterReader, f *gatewayv1.HTTPRouteFilter, a *action) (string, error) {
 	kind, route, place := r.view.filterSpec(r.spec.object, f).Kind(), filterkind.HTTPRoute, filterkind.Rule
 	if r.spec.grpc {
@@ -60,12 +60,12 @@ func (r *ruleCompiler) readFilter(read filterReader, f *gatewayv1.HTTPRouteFilte
 	if a.ofBackend {
 		place = filterkind.BackendRef
 	}
-	refusal := kind.Allowed(route, place)
+	refusal := kind.CheckAllowed(route, place)
 	if refusal != nil && kind.Known() {
 		return "UnsupportedValue", refusal
 	}
 	slots := len(a.auths)
-	if reason, err := read(r, f, a); err != nil { // The reader can say better why a filter is unknown.
+	if reason, err := read(r, f, a); err != nil { // The reader gives a better message for an unknown filter.
 		return reason, err
 	}
 	if takes := len(a.auths) > slots; takes != (kind.Slot == filterkind.RouteSlot) {
@@ -74,19 +74,19 @@ func (r *ruleCompiler) readFilter(read filterReader, f *gatewayv1.HTTPRouteFilte
 	return "UnsupportedValue", refusal
 }
 
-// filterReader reads a filter into an action. The reason counts only if there is an error.
+// filterReader reads a filter into an action. The reason is meaningful only if err is not nil.
 type filterReader func(*ruleCompiler, *gatewayv1.HTTPRouteFilter, *action) (reason string, err error)
 
 // filterReaders maps each supported filter type to its reader.
 var filterReaders = map[gatewayv1.HTTPRouteFilterType]filterReader{
 	gatewayv1.HTTPRouteFilterRequestHeaderModifier: func(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter,
 		a *action) (reason string, err error) {
-		a.request, err = r.modify(f.RequestHeaderModifier, envoy.Request)
+		a.request, err = r.readHeaderModifier(f.RequestHeaderModifier, envoy.Request)
 		return "UnsupportedValue", err
 	},
 	gatewayv1.HTTPRouteFilterResponseHeaderModifier: func(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter,
 		a *action) (reason string, err error) {
-		a.response, err = r.modify(f.ResponseHeaderModifier, envoy.Response)
+		a.response, err = r.readHeaderModifier(f.ResponseHeaderModifier, envoy.Response)
 		return "UnsupportedValue", err
 	},
 	gatewayv1.HTTPRouteFilterRequestRedirect: readRedirect,
@@ -97,8 +97,9 @@ var filterReaders = map[gatewayv1.HTTPRouteFilterType]filterReader{
 	gatewayv1.HTTPRouteFilterExtensionRef:    readExtension,
 }
 
-// add adds a filter. An invalid one counts too, so that its conflicts are reported at once.
-func (a *action) add(f feature.Filter, invalid error) (reason string, err error) {
+// addFilter adds a filter to the action. It adds an invalid filter too, so that the filter's conflicts are reported
+// together with its error.
+func (a *action) addFilter(f feature.Filter, invalid error) (reason string, err error) {
 	if f.Stage != nil {
 		a.auths = append(a.auths, f.Stage)
 	} else {
@@ -112,25 +113,25 @@ func (r *ruleCompiler) addWithServers(f feature.Filter, a *action) {
 	for _, server := range f.Servers {
 		r.use(server)
 	}
-	_, _ = a.add(f, nil)
+	_, _ = a.addFilter(f, nil)
 }
 
 func readRedirect(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
-	return a.add(feature.Redirect(value(f.RequestRedirect), r.rule.Matches))
+	return a.addFilter(feature.Redirect(value(f.RequestRedirect), r.rule.Matches))
 }
 
 func readRewrite(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
 	if f.URLRewrite == nil {
 		return "", nil
 	}
-	return a.add(feature.Rewrite(f.URLRewrite, r.rule.Matches))
+	return a.addFilter(feature.Rewrite(f.URLRewrite, r.rule.Matches))
 }
 
 func readCORS(_ *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
 	if f.CORS == nil {
 		return "", nil
 	}
-	return a.add(feature.CORS(f.CORS))
+	return a.addFilter(feature.CORS(f.CORS))
 }
 
 // readMirror reads a mirror. If the mirror's backend cannot be resolved, it records the problem and omits only the
@@ -139,7 +140,7 @@ func readMirror(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reaso
 	if f.RequestMirror == nil {
 		return "", nil
 	}
-	perMillion, err := feature.Mirrored(f.RequestMirror)
+	perMillion, err := feature.MirrorShare(f.RequestMirror)
 	if err != nil {
 		return "UnsupportedValue", err
 	}
@@ -154,5 +155,5 @@ func readMirror(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reaso
 	if perMillion == 0 {
 		return "", nil
 	}
-	return a.add(feature.Mirror(record.ClusterName(key), perMillion, r.view.c.cfg.Allows(format.Mirroring)), nil)
+	return a.addFilter(feature.Mirror(record.ClusterName(key), perMillion, r.view.c.cfg.Allows(format.Mirroring)), nil)
 }

@@ -8,11 +8,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A server that Envoy calls by itself has a backend of its own, so that assembly can withhold settings from it that
-// routes to the same Service keep. The role stands in the backend's name where a variant has its policies, as in
-// "auth/80/forward/own-retry". Every release that knows policies understands such a name, so it needs no newer level.
+// A server that Envoy itself calls, such as an authorization server, gets a separate backend. Assembly can then omit
+// settings for the server that routes to the same Service keep. The backend's name holds the server's role in the
+// position where a variant lists its policies, as in "auth/80/forward/own-retry". Every release that supports policies
+// understands this name, so it needs no newer format level.
 
-// resolveServer is like resolveBackend, for a server that decides about requests.
+// resolveServer is like resolveBackend, but for an authorization server.
 func resolveServer(v *view, from record.Object, ref gatewayv1.BackendObjectReference, role record.Role,
 	grpc bool) (record.Key, *record.Problem) {
 	consumer := consumerOwnRetry
@@ -31,7 +32,8 @@ func withRole(name backendref.Name, role record.Role) string {
 	return name.String()
 }
 
-// serverNames returns the names that the backends of an object with one port have as servers.
+// serverNames returns the backend names that an object with a single port has when it is used as an authorization
+// server.
 func (v *view) serverNames(kind *backendref.Kind, object string) (out []string) {
 	if !v.c.cfg.Allows(format.Policies) {
 		return nil

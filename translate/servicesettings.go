@@ -9,33 +9,35 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Some fields of a TrafficPolicy say how a Service is reached at all. Only the owner of the Service may set them, so
-// they count only on a Service or its ports. They are no patches: the compiler builds them into the backend's records.
+// Some TrafficPolicy fields define how proxies connect to a Service. Only the Service's owner may set them, so they
+// take effect only in a policy that targets a Service or its ports. They are not applied as cluster patches: the
+// compiler builds them into the backend's records.
 
-// serviceField is such a field.
+// serviceField describes a TrafficPolicy field that takes effect only on a Service or its ports.
 type serviceField struct {
 	name  string
 	level int
 	isSet func(*policyv1.BackendSettings) bool
-	// protects means that it counts even if its policy has lost the target to another one.
-	protects bool
-	// fault returns why the field does not do its job for a port of a Service, "" = it does.
-	fault func(v *view, p *attach.Policy, service string, port servicePort) string
+	// appliesDespiteConflict means that the field applies even if another policy has won the conflict for the target.
+	appliesDespiteConflict bool
+	// checkPort returns why the field does not work for a port of a Service, or "" if it works.
+	checkPort func(v *view, p *attach.Policy, service string, port servicePort) string
 }
 
-var serviceFields = []serviceField{unverifiedField, sendToField}
+var serviceFields = []serviceField{unverifiedTLSField, sendToField}
 
 func backendSpec(p *attach.Policy) *policyv1.BackendSettings {
 	return &specOf[policyv1.TrafficPolicySpec](p).BackendSettings
 }
 
-// policyOf returns the policy that sets the field for the port of a backend, or else for its Service; nil = none.
+// policyOf returns the policy that sets the field for a backend's port, or else for its Service. It returns nil if no
+// policy sets the field.
 func (f serviceField) policyOf(v *view, k record.Key, port servicePort) *attach.Policy {
 	target := attach.Target{Kind: "Service", Name: serviceOfKey(k), Section: port.name}
 	all := v.candidates(kindTrafficPolicy, k.Namespace, target)
-	policies := []*attach.Policy{all.Winner(target), all.Winner(target.Whole())}
-	if f.protects {
-		policies = slices.Concat(policies, all.All(target), all.All(target.Whole()))
+	policies := []*attach.Policy{all.Winner(target), all.Winner(target.WithoutSection())}
+	if f.appliesDespiteConflict {
+		policies = slices.Concat(policies, all.All(target), all.All(target.WithoutSection()))
 	}
 	for _, p := range policies {
 		if p != nil && f.isSet(backendSpec(p)) {
@@ -45,7 +47,7 @@ func (f serviceField) policyOf(v *view, k record.Key, port servicePort) *attach.
 	return nil
 }
 
-// listSetting adds a setting to the most specific entry that a backend has for a policy.
+// listSetting adds a setting to the backend's most specific entry for a policy.
 func listSetting(b *record.Backend, p *attach.Policy, s record.Setting) {
 	for i, a := range slices.Backward(b.Policies) {
 		if a.Policy == p.Object {
@@ -55,14 +57,14 @@ func listSetting(b *record.Backend, p *attach.Policy, s record.Setting) {
 	}
 }
 
-// serviceFieldProblems returns a problem for each reason for which such a field of a policy does not do its job.
+// serviceFieldProblems returns a problem for each reason why one of a policy's serviceFields does not work.
 func serviceFieldProblems(v *view, p *attach.Policy) (out []record.Problem) {
 	for _, f := range serviceFields {
 		if !f.isSet(backendSpec(p)) {
 			continue
 		}
 		for _, t := range p.Targets {
-			for _, why := range f.faults(v, p, t) {
+			for _, why := range f.checkTarget(v, p, t) {
 				problem := record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue", Rule: -1,
 					Message: f.name + ": " + why, Field: f.name}
 				if why != "" && !slices.Contains(out, problem) {
@@ -74,20 +76,21 @@ func serviceFieldProblems(v *view, p *attach.Policy) (out []record.Problem) {
 	return out
 }
 
-// faults returns the results of fault for the TCP ports of a target, or what is wrong with the whole target.
-func (f serviceField) faults(v *view, p *attach.Policy, t attach.Target) (out []string) {
+// checkTarget returns the result of checkPort for each TCP port of a target, or one message if the field cannot apply
+// to the target at all.
+func (f serviceField) checkTarget(v *view, p *attach.Policy, t attach.Target) (out []string) {
 	switch {
 	case !isService(t):
 		return []string{fmt.Sprintf("no effect on %s: target a Service", t)}
 	case !v.c.cfg.Allows(f.level):
-		return []string{untilFinished}
+		return []string{msgUpgradeUnfinished}
 	}
-	for _, port := range fact[serviceFact](v, "Service", p.Object.Namespace, t.Name).named(t.Section) {
+	for _, port := range fact[serviceFact](v, "Service", p.Object.Namespace, t.Name).portsNamed(t.Section) {
 		if port.protocol == "TCP" {
-			out = append(out, f.fault(v, p, t.Name, port))
+			out = append(out, f.checkPort(v, p, t.Name, port))
 		}
 	}
 	return out
 }
 
-const untilFinished = "it cannot be used until the upgrade is finished: run fleetgate upgrade finish"
+const msgUpgradeUnfinished = "it cannot be used until the upgrade is finished: run fleetgate upgrade finish"

@@ -8,10 +8,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Units find grants, policies and EndpointSlices not by name, but by what they apply to. Each set holds the objects
-// that apply to one thing, so a change compiles only the units of that thing, however many others its namespace has.
+// Units look up ReferenceGrants, policies and EndpointSlices by their subject rather than by name. Each set holds the
+// objects for one subject, such as the EndpointSlices of one Service. So a change recompiles only the units that depend
+// on that subject, however large the namespace is.
 
-// setsOf returns the sets that a fact of a namespace belongs to. It may return a set twice.
+// setsOf returns the sets that a fact in the given namespace belongs to. It may return a set twice.
 func setsOf(namespace string, fact any) (out []input) {
 	add := func(kind, name string) {
 		if name != "" {
@@ -23,17 +24,17 @@ func setsOf(namespace string, fact any) (out []input) {
 		add(inputSlices, f.service)
 	case *grantFact:
 		for _, from := range f.from {
-			for _, name := range f.names() {
+			for _, name := range f.indexNames() {
 				add(inputGrants, grantedUse(string(from.Namespace), name))
 			}
 		}
 	case *gatewayFact:
 		if f.issuing {
-			return issuedSets("Gateway", namespace, f)
+			return certManagerSets("Gateway", namespace, f)
 		}
 	case *listenerSetFact:
 		if f.issuing {
-			return issuedSets("ListenerSet", namespace, f)
+			return certManagerSets("ListenerSet", namespace, f)
 		}
 	case *attach.Policy:
 		for _, t := range f.Targets {
@@ -43,11 +44,12 @@ func setsOf(namespace string, fact any) (out []input) {
 	return out
 }
 
-// maxGrantSets limits the sets of one grant, which could otherwise be in 256.
+// maxGrantSets limits the number of sets that one ReferenceGrant belongs to. Without the limit, it could be 256.
 const maxGrantSets = 16
 
-// names returns the names under which a grant is found, "" = any. Those who find it check what it allows.
-func (g *grantFact) names() (out []string) {
+// indexNames returns the object names under which a grant is indexed. "" stands for any name. A caller that finds the
+// grant must still check what the grant allows.
+func (g *grantFact) indexNames() (out []string) {
 	if len(g.from)*len(g.to) > maxGrantSets {
 		return []string{""}
 	}
@@ -57,11 +59,12 @@ func (g *grantFact) names() (out []string) {
 	return out
 }
 
-// grantedUse names the set of grants that let a namespace use objects with a name, "" = with any name.
+// grantedUse returns the name of the set of grants that let fromNamespace use objects named toName. An empty toName
+// stands for any name.
 func grantedUse(fromNamespace, toName string) string { return record.Join(fromNamespace, toName) }
 
-// placeInSets stores the fact of an object in the sets that it belongs to, and removes it from all others. It returns
-// the sets that changed.
+// placeInSets stores the fact of an object in the sets that it belongs to, and removes it from all other sets. It
+// returns the sets that changed.
 func (c *Compiler) placeInSets(object input, fact any) (changed []input) {
 	now := setsOf(object.namespace, fact)
 	for _, set := range c.inSets[object] {
@@ -73,7 +76,7 @@ func (c *Compiler) placeInSets(object input, fact any) (changed []input) {
 		changed = append(changed, c.updateSet(set, object.name, fact)...)
 	}
 	for _, set := range changed {
-		if owner, ok := ownerOfSet(set); ok {
+		if owner, ok := targetOfPolicySet(set); ok {
 			changed = append(changed, owner)
 		}
 	}

@@ -14,32 +14,32 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxBodies is the room in bytes that one route has for error pages and fixed responses, of which each match has a
-// copy. It leaves half of a record to the rest.
-const maxBodies = 256 << 10
+// maxBodyBytes limits the total size of the error pages and fixed responses in one route. Each match has its own copy
+// of them. The limit leaves half of a record for everything else.
+const maxBodyBytes = 256 << 10
 
-var errNoRoom = fmt.Errorf("each match has a copy, and a route has room for %d bytes of fixed responses and error "+
-	"pages: shorten them, or split the route", maxBodies)
+var errBodyBudget = fmt.Errorf("each match has a copy, and a route has room for %d bytes of fixed responses and error "+
+	"pages: shorten them, or split the route", maxBodyBytes)
 
-// takeRoom reports whether the route has room for more bodies, and takes it.
+// takeRoom charges size bytes to the route's budget for response bodies, and reports whether they fit.
 func (s *routeSpec) takeRoom(size int) bool {
-	if s.bodies+size > maxBodies {
+	if s.bodies+size > maxBodyBytes {
 		return false
 	}
 	s.bodies += size
 	return true
 }
 
-// shape adds the TrafficPolicies of the route and of the rule to an action that is otherwise complete. For each field,
-// that of the rule wins.
+// shape adds the TrafficPolicies of the route and of the rule to an action that is otherwise complete. If both policies
+// set a field, the rule's policy wins.
 func (r *ruleCompiler) shape(a *action) {
 	target := targetOfObject(r.spec.object)
-	var all []applied
+	var all []appliedPolicy
 	var effects [][]feature.Effect
 	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
 		if p := r.policies.traffic.Winner(target); p != nil {
-			own, _ := r.view.traffic(p)
-			all, effects = append(all, applied{p, target.Section}), append(effects, own)
+			own, _ := r.view.compileTraffic(p)
+			all, effects = append(all, appliedPolicy{p, target.Section}), append(effects, own)
 		}
 	}
 	for i, p := range all {
@@ -48,15 +48,15 @@ func (r *ruleCompiler) shape(a *action) {
 			attached.Settings = append(attached.Settings, r.view.switchSetting(e.Field, e.Value, !e.Off))
 			replaced := slices.ContainsFunc(slices.Concat(effects[i+1:]...),
 				func(f feature.Effect) bool { return f.Field == e.Field })
-			if !replaced && r.fits(a, p.Policy, e) {
+			if !replaced && r.reserveForEffect(a, p.Policy, e) {
 				a.effects = append(a.effects, e)
 			}
 		}
-		r.policies.note(attached, r.index)
+		r.policies.addForRule(attached, r.index)
 	}
 }
 
-// switchSetting returns the setting of a field for which record.Setting.Enabled answers.
+// switchSetting returns the setting for a field that can be on or off. See record.Setting.Enabled.
 func (v *view) switchSetting(field, text string, on bool) record.Setting {
 	out := record.Setting{Field: field, Value: text}
 	if v.c.cfg.Allows(format.SettingStates) {
@@ -65,21 +65,22 @@ func (v *view) switchSetting(field, text string, on bool) record.Setting {
 	return out
 }
 
-// fits reports whether the route has room for an effect on this rule, and records the problem if not.
-func (r *ruleCompiler) fits(a *action, p *attach.Policy, e feature.Effect) bool {
-	if !e.Bulky {
+// reserveForEffect charges an effect on this rule to the route's budget for response bodies, and reports whether it
+// fits. If it does not fit, the rule gets a problem.
+func (r *ruleCompiler) reserveForEffect(a *action, p *attach.Policy, e feature.Effect) bool {
+	if !e.HasContent {
 		return true
 	}
-	if r.spec.takeRoom(r.copies(a) * len(e.Config.Value)) {
+	if r.spec.takeRoom(r.envoyRouteCount(a) * len(e.Config.Value)) {
 		return true
 	}
 	r.note(&record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue",
-		Message: fmt.Sprintf("%s of TrafficPolicy %s is ignored: %v", e.Field, p.Object.Name, errNoRoom)})
+		Message: fmt.Sprintf("%s of TrafficPolicy %s is ignored: %v", e.Field, p.Object.Name, errBodyBudget)})
 	return false
 }
 
-// copies returns the number of Envoy routes that have an action.
-func (r *ruleCompiler) copies(a *action) int {
+// envoyRouteCount returns the number of Envoy routes that are generated for an action.
+func (r *ruleCompiler) envoyRouteCount(a *action) int {
 	n := max(len(r.rule.Matches), 1) * len(a.branches())
 	if a.failOver {
 		n *= 2
@@ -87,7 +88,7 @@ func (r *ruleCompiler) copies(a *action) int {
 	return n
 }
 
-// inherit adds the fields of the action's TrafficPolicies to what the rule itself says.
+// inherit fills in the fields of out that the action's TrafficPolicies set and the rule itself does not.
 func (a *action) inherit(out *routev3.RouteAction) {
 	for _, e := range a.effects {
 		if e.Action != nil {
@@ -96,13 +97,13 @@ func (a *action) inherit(out *routev3.RouteAction) {
 	}
 }
 
-// matchGRPCWeb makes a match of a GRPCRoute take gRPC-Web too, if a policy of the route mentions that, or if
-// the route or the rule restricts access. It does so even where nothing translates these requests: otherwise a less
-// specific rule could take and translate them, past the restriction.
+// matchGRPCWeb extends a GRPCRoute match to gRPC-Web requests if a policy of the route configures gRPC-Web, or if the
+// route or the rule restricts access. It does so even if nothing translates gRPC-Web on this route. Otherwise a less
+// specific rule could match and translate the requests, and bypass the restriction.
 func (r *ruleCompiler) matchGRPCWeb(m *routev3.RouteMatch) {
 	mentions := func(p *attach.Policy) bool { return specOf[policyv1.TrafficPolicySpec](p).GRPCWeb != nil }
 	if r.spec.grpc && r.view.c.cfg.Allows(format.Policies) &&
-		(r.view.access != "" || r.restricts() || slices.ContainsFunc(r.policies.traffic, mentions)) {
+		(r.view.access != "" || r.restrictsAccess() || slices.ContainsFunc(r.policies.traffic, mentions)) {
 		envoy.MatchGRPCWeb(m)
 	}
 }

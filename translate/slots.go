@@ -8,21 +8,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// This file counts the route slots of a rule. A request passes the checks of its AccessPolicies, the filters of its
-// rule, the filters of its backend, and then the global limits of its AccessPolicies.
+// This file counts the filter slots that a rule uses. A request passes, in order, the checks of the rule's
+// AccessPolicies, the rule's filters, the backend's filters, and the global rate limits of the AccessPolicies.
 
-// stages returns the stages of the action's AccessPolicies: those that fail closed, and the others.
+// stages returns the filter configurations of the action's AccessPolicies: the checks, which fail closed, and the
+// global rate limits, which do not.
 func (a *action) stages() (checks, quotas []*anypb.Any) {
 	for _, g := range a.guards {
 		checks = append(checks, g.Stages...)
-		if g.Quota != nil {
-			quotas = append(quotas, g.Quota)
+		if g.GlobalLimits != nil {
+			quotas = append(quotas, g.GlobalLimits)
 		}
 	}
 	return checks, quotas
 }
 
-// filterSlots returns the most slots that the filters of one request take.
+// filterSlots returns the largest number of slots that the rule and backend filters use for any one request.
 func (a *action) filterSlots() int {
 	ofBackend := 0
 	for _, s := range a.shares {
@@ -33,7 +34,8 @@ func (a *action) filterSlots() int {
 	return len(a.auths) + ofBackend
 }
 
-// usedSlots returns how many of envoy.RouteSlots the action takes. The last global limit has a slot of its own.
+// usedSlots returns how many of the envoy.RouteSlots the action uses. The last global rate limit has a dedicated slot,
+// which is not counted.
 func (a *action) usedSlots() int {
 	checks, quotas := a.stages()
 	return len(checks) + a.filterSlots() + max(len(quotas)-1, 0)

@@ -10,13 +10,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// division says how a rule chooses among its weighted backends.
+// division describes how a rule chooses among its weighted backends.
 type division struct {
-	key []*routev3.RouteAction_HashPolicy // nil = at random
+	key []*routev3.RouteAction_HashPolicy // nil means a random choice
 }
 
-// splitOf returns how a rule chooses among some shares: by the key of the first backend that hashes one. It returns nil
-// if that is left to the Gateway, whose loadBalancing applies to some backend, and which only assembly knows.
+// splitOf returns how a rule chooses among weighted backends: by the hash key of the first backend that has a hash key.
+// It returns nil if the Gateway's loadBalancing applies to some backend. Assembly then decides, because only assembly
+// knows the Gateway's setting.
 func (r *ruleCompiler) splitOf(shares []share) *division {
 	shares = slices.DeleteFunc(slices.Clone(shares), func(s share) bool {
 		return s.weight == 0 || s.cluster == InvalidCluster
@@ -26,7 +27,7 @@ func (r *ruleCompiler) splitOf(shares []share) *division {
 	}
 	out := &division{}
 	for _, s := range shares {
-		patch := balancingOf(backendPolicies(r.view, s.key))
+		patch := loadBalancingPatch(backendPolicies(r.view, s.key))
 		if patch == nil {
 			out = nil
 		} else if key := envoy.HashKey(patch); key != nil {
@@ -36,8 +37,9 @@ func (r *ruleCompiler) splitOf(shares []share) *division {
 	return out
 }
 
-// balancingOf returns the patch of the most specific loadBalancing among the policies of a backend, nil = none.
-func balancingOf(policies []record.Attached) (patch []byte) {
+// loadBalancingPatch returns the cluster patch of the most specific loadBalancing setting among a backend's policies,
+// or nil if there is none.
+func loadBalancingPatch(policies []record.Attached) (patch []byte) {
 	for _, a := range policies {
 		for _, s := range a.Settings {
 			if s.Field == record.FieldLoadBalancing {

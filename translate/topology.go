@@ -11,10 +11,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Kubernetes turns the trafficDistribution of a Service into hints in its EndpointSlices, and kube-proxy reads only
-// these. So do we. Endpoints carry their hints to the xDS server, which knows where each proxy runs.
+// Kubernetes turns the trafficDistribution of a Service into hints in its EndpointSlices. Like kube-proxy, the compiler
+// reads only the hints. Endpoints carry their hints to the xDS server, which knows where each proxy runs.
 
-// noteHints records the hints of an endpoint, if it has some.
+// noteHints records the topology hints of an endpoint, if it has any.
 func (s *sliceFact) noteHints(e *discoveryv1.Endpoint) {
 	if e.Hints == nil {
 		return
@@ -27,8 +27,8 @@ func (s *sliceFact) noteHints(e *discoveryv1.Endpoint) {
 	}
 }
 
-// addHints gives the ready endpoints of a port their hints. Hints for zones count only if all endpoints have some, and
-// so do those for nodes: otherwise, Kubernetes is in the middle of adding or removing them.
+// addHints sets the topology hints of a port's ready endpoints. Zone hints are used only if every endpoint has them,
+// and the same goes for node hints. Otherwise Kubernetes is still adding or removing the hints.
 func (v *view) addHints(endpoints []envoy.Endpoint, from []*sliceFact, port servicePort) {
 	if !slices.ContainsFunc(from, func(s *sliceFact) bool { return s.hints != nil }) ||
 		!v.c.cfg.Allows(format.Policies) {

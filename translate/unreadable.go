@@ -12,11 +12,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A source delivers a stand-in for an object that it cannot decode. Any tenant can cause that, so it concerns only the
-// units that read this object. Its last readable version stays in use. If the compiler has none, the object is unknown,
-// and those units keep their records. An AccessPolicy closes its targets instead, because it may have gained some.
+// A source delivers a placeholder for an object that it cannot decode. Any tenant can cause this, so it affects only
+// the units that read the object. The object's last readable version stays in use. If the compiler has no readable
+// version, the object is unknown, and the units that read it keep their records. An unreadable AccessPolicy instead
+// makes its targets fail closed, because it may have gained new targets.
 
-// setUnreadable records that the object of an event is a stand-in.
+// setUnreadable records that the object of an event is a placeholder for an unreadable object.
 func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) {
 	if in := (input{e.Kind, e.Namespace, e.Name}); !c.unreadable[in] {
 		c.unreadable[in] = true
@@ -24,8 +25,8 @@ func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// clearUnreadable records that an object is no stand-in. If the object was one and has no fact, it marks the units that
-// have kept their records because of that.
+// clearUnreadable records that an object is not unreadable. If the object was unreadable and has no fact, it marks as
+// dirty the units that kept their records for that reason.
 func (c *Compiler) clearUnreadable(in input, dirty map[record.Key]struct{}) {
 	if !c.unreadable[in] {
 		return
@@ -34,14 +35,14 @@ func (c *Compiler) clearUnreadable(in input, dirty map[record.Key]struct{}) {
 	if _, known := c.facts[in]; known {
 		return
 	}
-	c.mustSweep = true // it may have a committed record, which this compiler has not made
+	c.mustSweep = true // The object may have a committed record that this compiler did not produce.
 	for _, read := range []string{in.kind, in.kind + inputPorts, in.kind + "/class", in.kind + "/controller"} {
 		c.markReaders([]input{{read, in.namespace, in.name}}, dirty)
 	}
 }
 
-// restoreRoute takes the last readable version of a route from its committed record, as after a restart, so that it
-// goes on obeying grants and policies.
+// restoreRoute recovers the last readable version of a route from its committed record, for example after a restart.
+// The route then continues to follow changes to grants and policies.
 func (c *Compiler) restoreRoute(e event.Event, dirty map[record.Key]struct{}) {
 	k, own := c.unitOf(e)
 	if !own || k.Kind != record.KindRoute || c.cfg.Committed == nil || c.facts[objectOf(k)] != nil {
@@ -57,29 +58,30 @@ func (c *Compiler) restoreRoute(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// keepReadable copies the last readable spec and targets, if there are any, into the fact of a policy's stand-in. After
-// a restart, those of a TrafficPolicy come from its committed record.
+// keepReadable copies the last readable spec and targets, if any, into the fact of an unreadable policy. After a
+// restart, it takes a TrafficPolicy's spec and targets from the committed record.
 func (c *Compiler) keepReadable(fact, old any) {
 	p, _ := fact.(*attach.Policy)
 	last, _ := old.(*attach.Policy)
 	if p == nil || p.Unreadable == "" || p.Object.Kind == kindAccess {
 		return
 	}
-	p.Unknown = last == nil || last.Unknown
-	if !p.Unknown {
+	p.SpecUnknown = last == nil || last.SpecUnknown
+	if !p.SpecUnknown {
 		p.Spec, p.Targets = last.Spec, last.Targets
 		return
 	}
 	var spec policyv1.TrafficPolicySpec
 	if _, ok := c.committedSpec(p.Object, &spec); ok && p.Object.Kind == kindTrafficPolicy &&
-		!reflect.DeepEqual(spec, policyv1.TrafficPolicySpec{TargetRefs: spec.TargetRefs}) { // as a stand-in has
-		p.Spec, p.Targets, p.Unknown = &spec, targetsOf(spec.TargetRefs), false
+		// A placeholder has only targets.
+		!reflect.DeepEqual(spec, policyv1.TrafficPolicySpec{TargetRefs: spec.TargetRefs}) {
+		p.Spec, p.Targets, p.SpecUnknown = &spec, targetsOf(spec.TargetRefs), false
 	}
 }
 
-// keepMatches gives the rate limits of an AccessPolicy the matches back that the same generation had before. An earlier
-// CRD hides them without a trace in the object, because they are inside a list. Only an API server's generations prove
-// that nobody has changed a spec.
+// keepMatches restores the matches that the rate limits of an AccessPolicy had before in the same generation. An older
+// CRD drops the matches without leaving a trace in the object, because they are inside a list. keepMatches works only
+// with an API server, because only its generations prove that the spec has not changed.
 func (c *Compiler) keepMatches(fact, old any) {
 	p, _ := fact.(*attach.Policy)
 	if p == nil || p.Object.Kind != kindAccess || p.Object.UID == "" || !c.cfg.SlicesFollow {
@@ -105,14 +107,14 @@ func (c *Compiler) keepMatches(fact, old any) {
 	}
 }
 
-// readPolicies returns the policies whose spec is known. If there are others, the unit is incomplete.
+// readPolicies returns the policies whose spec is known. If any spec is unknown, it marks the unit as incomplete.
 func (v *view) readPolicies(policies attach.Candidates) attach.Candidates {
-	known := slices.DeleteFunc(policies, func(p *attach.Policy) bool { return p.Unknown })
+	known := slices.DeleteFunc(policies, func(p *attach.Policy) bool { return p.SpecUnknown })
 	v.incomplete = v.incomplete || len(known) < len(policies)
 	return known
 }
 
-// unreadableProblem returns the problem of a policy that has a stand-in.
+// unreadableProblem returns the problem of a policy that cannot be decoded.
 func unreadableProblem(p *attach.Policy) record.Problem {
 	return accepted(string(gatewayv1.PolicyReasonInvalid), "the policy cannot be read: "+p.Unreadable)
 }

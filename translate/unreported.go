@@ -10,19 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file takes the reporting policies out of a compiled route, Gateway or ListenerSet.
+// This file removes the policies in Report mode from a compiled route, Gateway or ListenerSet.
 
 const tooLargeToReport = "it is too large with its reporting policies, so they report nothing: make them smaller"
 
-func isReport(a record.Attached) bool { return a.Guard != nil && a.Guard.Reports }
+func isReportOnlyEntry(a record.Attached) bool { return a.Guard != nil && a.Guard.Reports }
 
-// withoutReports returns a record as if it had no reporting policies, and whether it has any. If idle is not empty,
-// the record still lists them, with that reason.
+// withoutReports returns a record without its Report-mode policies, and reports whether it had any. If idle is not
+// empty, the record still lists the policies, with idle as the reason why they do not run.
 func withoutReports(content compiled, idle string) (_ compiled, had bool) {
 	strip := func(policies []record.Attached) (out []record.Attached) {
 		for _, a := range policies {
-			had = had || isReport(a)
-			if !isReport(a) {
+			had = had || isReportOnlyEntry(a)
+			if !isReportOnlyEntry(a) {
 				out = append(out, a)
 			} else if idle != "" {
 				out = append(out, record.Attached{Policy: a.Policy, Section: a.Section,
@@ -35,7 +35,7 @@ func withoutReports(content compiled, idle string) (_ compiled, had bool) {
 	case record.Route:
 		r.Policies = strip(r.Policies)
 		if had {
-			r.Rules = unreportedRules(r.Rules)
+			r.Rules = rulesWithoutReportOnly(r.Rules)
 			return compiled{value: r, refs: refsOfRoute(r)}, true
 		}
 	case record.Gateway:
@@ -52,32 +52,32 @@ func withoutReports(content compiled, idle string) (_ compiled, had bool) {
 	return content, false
 }
 
-func unreportedRules(rules []record.Rule) []record.Rule {
+func rulesWithoutReportOnly(rules []record.Rule) []record.Rule {
 	rules = slices.Clone(rules)
 	for i := range rules {
 		rules[i].Matches = slices.Clone(rules[i].Matches)
 		for j, m := range rules[i].Matches {
 			out := &rules[i].Matches[j]
-			out.Bytes = unreportedRoute(m.Bytes)
+			out.Bytes = routeWithoutReportOnly(m.Bytes)
 			if m.Variants != nil {
 				out.Variants = map[string][]byte{}
 			}
 			for at, variant := range m.Variants {
-				out.Variants[at] = unreportedRoute(variant)
+				out.Variants[at] = routeWithoutReportOnly(variant)
 			}
 		}
 	}
 	return rules
 }
 
-func unreportedRoute(encoded []byte) []byte {
+func routeWithoutReportOnly(encoded []byte) []byte {
 	route := new(routev3.Route)
 	err := proto.Unmarshal(encoded, route)
 	envoy.RemoveReports(route)
 	return mustBytes(route, err)
 }
 
-// sameButForReports reports whether two versions of a record differ at most in their reporting policies.
+// sameButForReports reports whether two versions of a record are equal apart from their Report-mode policies.
 func sameButForReports(a, b Put) bool {
 	bare := func(put Put) []byte {
 		var content compiled

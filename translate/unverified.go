@@ -12,12 +12,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// unverifiedField asks for TLS without a check of the backend's certificate. Where that is not possible, the backend is
-// not served: it never gets plain text instead. Assembly decides whether a Gateway allows it.
-var unverifiedField = serviceField{
-	name: record.FieldUnverifiedTLS, level: format.UnverifiedTLS, protects: true,
+// unverifiedTLSField is the TrafficPolicy field that asks for TLS without verifying the backend's certificate. If that
+// is not possible, the backend is not served, and never falls back to plaintext. Assembly decides whether a Gateway
+// allows the field.
+var unverifiedTLSField = serviceField{
+	name: record.FieldUnverifiedTLS, level: format.UnverifiedTLS, appliesDespiteConflict: true,
 	isSet: func(s *policyv1.BackendSettings) bool { return s.UnverifiedTLS != nil },
-	fault: func(v *view, p *attach.Policy, service string, port servicePort) string {
+	checkPort: func(v *view, p *attach.Policy, service string, port servicePort) string {
 		if tls, _ := backendTLS(v, p.Object.Namespace, service, port); tls != nil {
 			return fmt.Sprintf("no effect on port %d of Service %s, whose BackendTLSPolicy takes precedence: remove "+
 				"the field, or target only other ports", port.port, service)
@@ -26,7 +27,7 @@ var unverifiedField = serviceField{
 	},
 }
 
-// checkServerName returns why a name cannot be sent in a handshake, "" = it can.
+// checkServerName returns why a name cannot be sent as the SNI, or "" if it can.
 func checkServerName(name string) string {
 	if name == "" || preciseHostname(name) {
 		return ""
@@ -34,17 +35,17 @@ func checkServerName(name string) string {
 	return fmt.Sprintf("serverName %q is not a DNS name: correct it", name)
 }
 
-// setUnverifiedTLS gives the backend of a port without a BackendTLSPolicy the TLS that a TrafficPolicy asks for, if one
-// does, or marks it as missing.
+// setUnverifiedTLS applies the unverifiedTLS field of a TrafficPolicy, if there is one, to the backend of a port that
+// has no BackendTLSPolicy. It marks the backend as missing if the field cannot be applied.
 func setUnverifiedTLS(v *view, k record.Key, port servicePort, out *record.Backend) {
-	p := unverifiedField.policyOf(v, k, port)
+	p := unverifiedTLSField.policyOf(v, k, port)
 	if p == nil {
 		return
 	}
-	name, why := backendSpec(p).UnverifiedTLS.ServerName, untilFinished
+	name, why := backendSpec(p).UnverifiedTLS.ServerName, msgUpgradeUnfinished
 	if v.c.cfg.Allows(format.UnverifiedTLS) {
 		out.TLS, why = &record.BackendTLS{ServerName: name, Unverified: true}, checkServerName(name)
-		listSetting(out, p, record.Setting{Field: unverifiedField.name,
+		listSetting(out, p, record.Setting{Field: unverifiedTLSField.name,
 			Value: "any certificate, server name " + cmp.Or(name, "none")})
 	}
 	if k.Role() != "" {

@@ -6,8 +6,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// awaitsListener reports whether a change of a stream's endpoints must wait until the client has the listener that
-// says who may reach them (see resource.After). Otherwise, everybody could for a moment.
+// awaitsListener reports whether a change to the endpoints of an L4 route must wait until the client has the listener
+// that restricts access to them (see resource.After). Otherwise the endpoints would briefly be open to everybody.
 func (s *stream) awaitsListener(t resource.Type, it *item) bool {
 	if it.after == nil || !s.types[t].present.has(it.id) {
 		return false
@@ -21,7 +21,7 @@ func (s *stream) awaitsListener(t resource.Type, it *item) bool {
 }
 
 // awaitsExtension reports whether a resource must wait until the client has accepted the newest version of an
-// Extension. A client that has not asked for that yet is just starting, and does not wait.
+// Extension. If the client has not requested the Extension yet, it is still starting, and the resource does not wait.
 func (s *stream) awaitsExtension(it *item) bool {
 	if it.after == nil || it.after.Extension == "" {
 		return false

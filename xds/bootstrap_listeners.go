@@ -2,30 +2,32 @@ package xds
 
 import "math"
 
-// ownProtocol is the version of HTTP between an ownCluster and its ownListener.
-type ownProtocol struct {
-	name, options string
-	settings      object // the listener's settings
-	client        object // the cluster's settings
+// internalProtocol configures the HTTP version between an internal listener and its cluster (see ownCluster).
+type internalProtocol struct {
+	codec, optionsField string
+	listenerOptions     object
+	clusterOptions      object
 }
 
 var (
-	// multiplexed lets one connection serve a worker, and no value can break out of its header. It is only for a
-	// listener that answers at once: Envoy closes a connection on which many streams are reset before their answer.
-	multiplexed = ownProtocol{"HTTP2", "http2_protocol_options",
+	// multiplexed uses HTTP/2, so one connection serves a whole worker, and no value can break out of its header. Use
+	// it only for a listener that responds immediately: Envoy closes a connection on which many streams are reset
+	// before their response.
+	multiplexed = internalProtocol{"HTTP2", "http2_protocol_options",
 		object{"override_stream_error_on_invalid_http_message": true,
-			// Each client that leaves may reset a stream, and by default 1,000 of them close the connection.
+			// Each client that disconnects may reset a stream, and by default 1,000 resets close the connection.
 			"stream_reset_burst": math.MaxInt32, "stream_reset_rate": math.MaxInt32},
 		object{}}
-	// exclusive gives each request a connection to itself, so a client that leaves ends only its own.
-	exclusive = ownProtocol{"HTTP1", "http_protocol_options",
+	// exclusive uses HTTP/1.1, so each request has its own connection, and a client that disconnects affects no other
+	// request.
+	exclusive = internalProtocol{"HTTP1", "http_protocol_options",
 		object{"allow_custom_methods": true, "enable_trailers": true}, object{"enable_trailers": true}}
 )
 
-// ownCluster returns the cluster of an ownListener.
-func ownCluster(name string, c ownProtocol) object {
+// ownCluster returns the cluster that leads to the internal listener with the given name.
+func ownCluster(name string, c internalProtocol) object {
 	address := object{"envoy_internal_address": object{"server_listener_name": name}}
-	const unlimited = math.MaxUint32 // a client's request has at most one request here
+	const unlimited = math.MaxUint32 // Each client request causes at most one request to this cluster.
 	return object{
 		"name": name, "type": "STATIC", "connect_timeout": "10s",
 		"load_assignment": object{"cluster_name": name,
@@ -33,29 +35,29 @@ func ownCluster(name string, c ownProtocol) object {
 		"circuit_breakers": object{"thresholds": []any{object{"max_connections": uint32(unlimited),
 			"max_pending_requests": uint32(unlimited), "max_requests": uint32(unlimited)}}},
 		"typed_extension_protocol_options": object{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": object{
-			"@type": typeHTTPOptions, "explicit_http_config": object{c.options: c.client},
+			"@type": typeHTTPOptions, "explicit_http_config": object{c.optionsField: c.clusterOptions},
 			"common_http_protocol_options": object{"idle_timeout": "60s", "max_headers_count": 1000}}},
 	}
 }
 
-// ownListener returns an internal listener that filters of the other listeners send requests to. The network
-// filters precede its connection manager.
-func ownListener(name string, c ownProtocol, filters, routes []any, network ...any) object {
+// internalListener returns an internal listener that receives requests from the filters of other listeners. The filters
+// in network run before its connection manager.
+func internalListener(name string, c internalProtocol, filters, routes []any, network ...any) object {
 	manager := object{
-		"@type":       typeExtensions + "filters.network.http_connection_manager.v3.HttpConnectionManager",
-		"stat_prefix": name, "codec_type": c.name, "http_filters": filters,
+		"@type":       extensionTypePrefix + "filters.network.http_connection_manager.v3.HttpConnectionManager",
+		"stat_prefix": name, "codec_type": c.codec, "http_filters": filters,
 		"generate_request_id": false, "max_request_headers_kb": 256,
-		// The listener that has accepted the client's request decides about these headers.
+		// The listener that accepted the client's request has already handled these headers.
 		"forward_client_cert_details": "ALWAYS_FORWARD_ONLY", "server_header_transformation": "PASS_THROUGH",
-		// Only the cluster closes an idle connection, so no request meets one that is closing.
+		// Only the cluster closes idle connections, so no request is sent on a connection that is closing.
 		"common_http_protocol_options": object{"idle_timeout": "0s"},
-		c.options:                      c.settings,
+		c.optionsField:                 c.listenerOptions,
 		"route_config": object{"virtual_hosts": []any{
 			object{"name": name, "domains": []any{"*"}, "routes": routes}}},
 	}
 	return object{
 		"name": name, "internal_listener": object{}, "stat_prefix": name,
-		// Its requests belong to those that another listener has accepted already.
+		// Each request here is part of a client request that another listener has already accepted.
 		"drain_type": "MODIFY_ONLY", "bypass_overload_manager": true, "ignore_global_conn_limit": true,
 		"filter_chains": []any{object{"filters": append(network,
 			object{"name": "envoy.filters.network.http_connection_manager", "typed_config": manager})}},

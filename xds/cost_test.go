@@ -53,7 +53,7 @@ func newTenantsRig(t *testing.T, tenants int) *tenantsRig {
 	t.Cleanup(func() { r.st.timer.Stop() })
 	r.ask(resource.Cluster)
 	r.ask(resource.Listener)
-	r.st.extended = true
+	r.st.usesECDS = true
 	for _, typ := range tenantTypes {
 		if typ != resource.Cluster {
 			r.ask(typ, r.names...)

@@ -9,22 +9,23 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// The program that restarts an Envoy writes its crashes into the next bootstrap, as a header of the xDS stream. So they
-// reach a replica even if Envoy crashes again at its first response, and every new leader learns them with the reports.
+// The agent, which restarts Envoy, writes the crash history into the next bootstrap as a header of the xDS stream. So
+// the history reaches a replica even if Envoy crashes again on its first response, and every new leader learns it from
+// the proxy reports.
 
-// crashesHeader holds Crashes as JSON in base64. A proxy that lies about them misleads only about itself.
+// crashesHeader holds Crashes as base64-encoded JSON. A proxy that lies in this header falsifies only its own report.
 const crashesHeader = "fleetgate-crashes"
 
-// KeptCrashes is the number of crashes that are described one by one.
+// KeptCrashes is the maximum number of crashes whose details are kept.
 const KeptCrashes = 10
 
-// Crashes are the times that the Envoy of one pod ended without being told to.
+// Crashes is the history of the unexpected exits of one pod's Envoy.
 type Crashes struct {
 	Total int     `json:"total"`
-	Last  []Crash `json:"last"` // the newest ones, at most KeptCrashes and at least one, oldest first
+	Last  []Crash `json:"last"` // the latest crashes, oldest first; between 1 and KeptCrashes entries
 }
 
-// Crash is one such end.
+// Crash describes one unexpected exit of Envoy.
 type Crash struct {
 	ID     string    `json:"id"`   // random
 	Time   time.Time `json:"time"` // by the clock of the pod
@@ -36,7 +37,7 @@ type Crash struct {
 // Newest returns the last crash.
 func (c *Crashes) Newest() Crash { return c.Last[len(c.Last)-1] }
 
-// Since returns how many of the last crashes are not older than t. c may be nil.
+// Since returns how many of the crashes in c.Last happened at or after t. c may be nil.
 func (c *Crashes) Since(t time.Time) (n int) {
 	if c == nil {
 		return 0
@@ -49,17 +50,17 @@ func (c *Crashes) Since(t time.Time) (n int) {
 	return n
 }
 
-// Valid reports whether c is as its fields are described.
+// Valid reports whether c is not nil, and Last has at least one entry and at most Total and KeptCrashes entries.
 func (c *Crashes) Valid() bool {
 	return c != nil && len(c.Last) > 0 && len(c.Last) <= min(c.Total, KeptCrashes)
 }
 
 func (c *Crashes) header() object {
-	b, _ := json.Marshal(c) // it fails only for a year beyond 9999
+	b, _ := json.Marshal(c) // Marshal fails only for a year beyond 9999.
 	return object{"key": crashesHeader, "value": base64.RawURLEncoding.EncodeToString(b)}
 }
 
-// crashesOf returns the crashes that a proxy reports, or nil if it reports none that can be read.
+// crashesOf returns the crashes that a proxy reports, or nil if the header is missing or invalid.
 func crashesOf(g grpc.ServerStream) (c *Crashes) {
 	values := metadata.ValueFromIncomingContext(g.Context(), crashesHeader)
 	if len(values) == 0 {
@@ -75,7 +76,7 @@ func crashesOf(g grpc.ServerStream) (c *Crashes) {
 		crash.ID = printable(crash.ID[:min(len(crash.ID), 32)])
 		crash.Cause = printable(crash.Cause[:min(len(crash.Cause), 200)])
 		crash.Time = crash.Time.UTC()
-		if crash.Time.After(now) || crash.Time.Unix() < 0 { // its clock is wrong
+		if crash.Time.After(now) || crash.Time.Unix() < 0 { // The pod's clock is wrong.
 			crash.Time = now
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // Credentials describes the certificates of one stream's proxy.
 type Credentials struct {
 	Identity
-	Authority    *x509.Certificate // the CA that verified the proxy's certificate, nil = it has shown none
+	Authority    *x509.Certificate // the CA that verified the proxy's certificate; nil without a certificate
 	SecretsAcked bool              // the proxy has accepted the current version of all secrets that it uses
 }
 
@@ -39,12 +39,12 @@ func (t *table) lastChange() uint64 {
 	return t.log[len(t.log)-1].seq
 }
 
-// noteSecrets records up to which update of the fleet the client has accepted all secrets. Report.Acked does not tell,
-// because certificates are also replaced without a new index.
+// noteSecrets records the fleet seq up to which the client has accepted all secrets. Report.Acked does not show this,
+// because certificates can be replaced without a new index.
 func (s *stream) noteSecrets() {
 	var seq uint64
 	switch sub := &s.types[resource.Secret]; {
-	case !sub.started && s.acked > 0: // its configuration refers to none
+	case !sub.started && s.acked > 0: // The client's configuration refers to no secrets.
 		seq = math.MaxUint64
 	case sub.started && sub.idle() && len(sub.rejected) == 0:
 		seq = sub.sent
@@ -52,8 +52,8 @@ func (s *stream) noteSecrets() {
 	s.secretsAcked.Store(seq)
 }
 
-// Disconnect closes the connections whose client certificates come from authorities for which outdated returns true. A
-// proxy shows a new certificate only on a new connection.
+// Disconnect closes each connection whose client certificate was issued by a CA for which outdated returns true. A
+// proxy presents a new certificate only on a new connection.
 func (s *Server) Disconnect(outdated func(authority *x509.Certificate) bool) {
 	all := s.connections.Load()
 	if all == nil {
@@ -74,7 +74,7 @@ func (s *Server) Disconnect(outdated func(authority *x509.Certificate) bool) {
 	}
 }
 
-// authorityOf returns the root that verified a client's certificate, or nil if there is none.
+// authorityOf returns the root CA that verified a client's certificate, or nil if there is none.
 func authorityOf(info credentials.AuthInfo) *x509.Certificate {
 	t, _ := info.(credentials.TLSInfo)
 	if len(t.State.VerifiedChains) == 0 {

@@ -16,21 +16,24 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The filter chains of tenants name their connection managers, which a proxy requests as resource.Extension. It is
-// never told that one does not exist: Envoy would drop the connection manager of connections that still drain. It
-// unsubscribes when they have ended. A chain must wait for its Extension without a timeout: if Envoy 1.40 gets it only
-// after the listener is in service, it never requests the routes, or crashes if that listener has been replaced since.
+// Tenants' filter chains refer to their connection managers by name, and a proxy requests each one over ECDS as a
+// resource.Extension. The proxy is never told that an Extension does not exist, because Envoy would drop the connection
+// manager of connections that are still draining. Envoy unsubscribes once those connections have ended.
 //
-// Replicas of earlier releases say of every Extension that it does not exist, and during an upgrade a proxy may move
-// between old and new ones. So a proxy with an earlier bootstrap, or with listeners from an earlier replica, is served
-// listeners with the Extensions inlined for as long as it runs. The versions that it reports show which it has.
+// A chain must wait for its Extension without a timeout. If Envoy 1.40 receives the Extension after the listener is in
+// service, it never requests the routes, or it crashes if the listener has been replaced in the meantime.
+//
+// Replicas of earlier releases report every Extension as nonexistent, and during an upgrade a proxy may move between
+// old and new replicas. So a proxy with an older bootstrap, or with listeners from an older replica, gets listeners
+// with inlined Extensions for as long as it runs. The listener versions that a proxy reports show which form it has.
 
-// DirectoryHeader is the header by which a proxy says that its bootstrap allows internal listeners, and sets
-// resource.DirectoryKey. Only such a proxy is served directories, and listeners that name Extensions.
+// DirectoryHeader is the header by which a proxy announces that its bootstrap allows internal listeners and sets
+// resource.DirectoryKey. Only such a proxy is served directories (see resource.IsDirectory), and listeners that refer
+// to Extensions.
 const DirectoryHeader = "fleetgate-directory"
 
-// extendedVersion is the prefix of the versions of listeners whose Extensions are not inlined.
-const extendedVersion = "ecds-"
+// ecdsVersionPrefix is the version prefix of listeners whose Extensions are not inlined.
+const ecdsVersionPrefix = "ecds-"
 
 const connectionManager = "envoy.filters.network.http_connection_manager"
 
@@ -38,20 +41,20 @@ func hasDirectories(g grpc.ServerStream) bool {
 	return len(metadata.ValueFromIncomingContext(g.Context(), DirectoryHeader)) > 0
 }
 
-// chooseExtensions decides whether a client is served directories, and listeners that name Extensions. It replaces the
-// versions that the client reported by those under which the fleet knows them.
+// chooseExtensions decides whether a client is served directories, and listeners that refer to Extensions. It removes
+// ecdsVersionPrefix from the reported versions, so that they match the fleet's versions.
 func (s *stream) chooseExtensions(reported []nameVersion) {
 	s.directories = hasDirectories(s.grpc)
-	s.extended = len(reported) == 0 && s.directories
+	s.usesECDS = len(reported) == 0 && s.directories
 	for i, nv := range reported {
-		if version, ok := strings.CutPrefix(nv.version, extendedVersion); ok {
-			reported[i].version, s.extended = version, true
+		if version, ok := strings.CutPrefix(nv.version, ecdsVersionPrefix); ok {
+			reported[i].version, s.usesECDS = version, true
 		}
 	}
 }
 
-// isHidden reports whether a resource is a listener that the client would reject, because it is internal, or a
-// certificate, which an agent does not need.
+// isHidden reports whether a resource is withheld from this client. Internal listeners are withheld from a proxy that
+// would reject them, and certificates from an agent, which does not need them.
 func (s *stream) isHidden(t resource.Type, it *item) bool {
 	if s.agentOf != nil {
 		return !resource.IsCredentials(it.name)
@@ -59,11 +62,12 @@ func (s *stream) isHidden(t resource.Type, it *item) bool {
 	return t == resource.Listener && !s.directories && resource.IsDirectory(it.name)
 }
 
-// inline returns a marshalled Listener with the Extensions in place of the filters that name them.
-func (f *fleet) inline(listener []byte) []byte {
+// inlineExtensions returns a marshalled Listener in which each filter that refers to an Extension is replaced by that
+// Extension.
+func (f *fleet) inlineExtensions(listener []byte) []byte {
 	var l listenerv3.Listener
 	if proto.Unmarshal(listener, &l) != nil {
-		return listener // the client rejects it, and says why
+		return listener // The client rejects the listener and reports the reason.
 	}
 	changed := false
 	for _, chain := range l.FilterChains {
@@ -76,13 +80,13 @@ func (f *fleet) inline(listener []byte) []byte {
 	}
 	out, err := proto.MarshalOptions{Deterministic: true}.Marshal(&l)
 	if err != nil {
-		return listener // not expected: it was just unmarshalled
+		return listener // This is not expected, because the listener was just unmarshalled.
 	}
 	return out
 }
 
-// inlineFilter replaces a filter by the Extension that it names, and reports whether there is one. If there is none,
-// the listener is outdated, and the next one is already due.
+// inlineFilter replaces a filter with the Extension that it refers to, and reports whether the Extension exists. If it
+// does not exist, the listener is outdated, and its next version is already due.
 func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 	f.mu.RLock()
 	it := f.tables[resource.Extension].lookup(filter.Name)
@@ -96,19 +100,21 @@ func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 	return true
 }
 
-// globalEntry returns an entry of resource.GlobalExtension that differs from the last one which the client has got, on
-// any stream. Envoy 1.40 ACKs an Extension that equals the one it has just rejected, and would count as running that.
+// globalEntry returns an entry for resource.GlobalExtension whose bytes differ from the last entry that the client
+// received on any stream. Envoy 1.40 ACKs an Extension that equals the one it has just rejected, and the client would
+// then wrongly count as running it.
 func (s *stream) globalEntry(it *item) mem.BufferSlice {
 	last := s.lastGlobal
 	s.lastGlobal = it.version
 	if last == "" || last == it.version {
-		return stamped(it.entry)
+		return withRandomStamp(it.entry)
 	}
 	return it.entry
 }
 
-// stamped returns an entry with random text for its first resource.Stamp, and shares all other bytes.
-func stamped(entry mem.BufferSlice) mem.BufferSlice {
+// withRandomStamp returns a copy of entry in which random text replaces the first resource.Stamp. The copy shares all
+// other bytes with entry.
+func withRandomStamp(entry mem.BufferSlice) mem.BufferSlice {
 	for i, b := range entry {
 		if before, after, ok := bytes.Cut(b.ReadOnlyData(), []byte(resource.Stamp)); ok {
 			return slices.Concat(entry[:i], mem.BufferSlice{mem.SliceBuffer(before),

@@ -147,7 +147,7 @@ func TestAProxyKeepsItsExtensionsInlined(t *testing.T) {
 	}{
 		"earlier bootstrap":    {false, true, nil},
 		"starting":             {true, false, nil},
-		"reconnected":          {true, false, map[string]string{"l": extendedVersion + "0"}},
+		"reconnected":          {true, false, map[string]string{"l": ecdsVersionPrefix + "0"}},
 		"from earlier replica": {true, true, map[string]string{"l": "0"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestAProxyKeepsItsExtensionsInlined(t *testing.T) {
 				p.toServer <- reconnect(resource.Listener, c.held)
 				got := p.expect(resource.Listener, want...).Resources[0]
 				if !slices.Equal(got.Resource.Value, tenantsListener(80, c.inlined, 1).Bytes[0]) ||
-					strings.HasPrefix(got.Version, extendedVersion) == c.inlined {
+					strings.HasPrefix(got.Version, ecdsVersionPrefix) == c.inlined {
 					t.Errorf("got %v", got)
 				}
 				if r := settle(s); (r.Acked == 1) == c.current { // only the others have nothing to request

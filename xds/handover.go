@@ -12,110 +12,114 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// A replica that gets no changes hands its proxies over: it ends their streams and turns new ones away, and Envoy tries
-// the next address. Envoy keeps its configuration meanwhile, so no request is lost.
+// A replica that no longer receives changes hands its proxies over to other replicas. It ends their streams and refuses
+// new streams, and Envoy tries the next address. Envoy keeps its configuration in the meantime, so no request is lost.
 //
-// The replica cannot know which others a proxy reaches. If a proxy keeps coming back, it has found no better one, and
-// is served from what this replica has. It is sent to look again after a pause, which doubles each time.
+// The replica cannot know which other replicas a proxy can reach. A proxy that keeps coming back has found no better
+// replica, so this replica serves it the configuration that it has. After a delay, which doubles each time, the proxy
+// is sent to search again.
 
-// Referral says that proxies are better served by another replica. The zero value says that they are not.
+// A Referral means that proxies should connect to another replica. The zero value means that they may stay.
 type Referral struct {
-	Reason   string        // for the logs of the replica and of Envoy
-	Patience time.Duration // how long a proxy that keeps coming back is turned away
+	Reason   string        // logged by the replica and by Envoy
+	Patience time.Duration // how long to refuse a proxy that keeps coming back
 }
 
 const (
-	firstStay, longestStay = 8 * time.Second, 5 * time.Minute // how long a proxy stays if it finds no better replica
-	// searchGap is the time after which a proxy that has not come back counts as served elsewhere. It covers the timeouts
-	// and pauses of an Envoy that tries six other replicas in vain.
-	searchGap = 30 * time.Second
-	// lastWords is the time in which the status of a stream reaches the proxy, before its connection is closed.
-	lastWords = 50 * time.Millisecond
+	minStay, maxStay = 8 * time.Second, 5 * time.Minute // bounds of replicaSearch.stayDuration
+	// searchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It is
+	// long enough for Envoy to try six other replicas without success, including timeouts and backoff.
+	searchTimeout = 30 * time.Second
+	// closeDelay gives a stream's final status time to reach the proxy before the connection is closed.
+	closeDelay = 50 * time.Millisecond
 )
 
-// seeker is the state that a replica keeps for a proxy that it has turned away.
-type seeker struct {
-	began    time.Time     // zero = the proxy is not searching
-	last     time.Time     // when it was last turned away or admitted
-	patience time.Duration // the greatest of the referrals that it has outlasted
-	stay     time.Duration // how long the proxy is served before it must search again
-	brief    bool          // this search only repeats an earlier one, so it ends when the proxy is back
+// replicaSearch tracks a refused proxy's search for a better replica.
+type replicaSearch struct {
+	startedAt    time.Time     // zero while the proxy is not searching
+	lastSeen     time.Time     // when the proxy was last refused or admitted
+	maxPatience  time.Duration // the longest Referral.Patience that the proxy has waited out
+	stayDuration time.Duration // how long the proxy is served before it must search again
+	isRepeat     bool          // the search repeats an earlier search, so it ends once the proxy returns
 }
 
-// handover decides which proxies are turned away.
+// handover decides which proxies are sent to other replicas.
 type handover struct {
 	mu       sync.Mutex
 	referral Referral
-	seekers  map[proxyKey]*seeker
+	searches map[proxyKey]*replicaSearch
 }
 
-// turnsAway reports whether a new stream of a proxy is refused under a referral.
-func (h *handover) turnsAway(key proxyKey, r Referral, now time.Time) bool {
+// shouldRefuse reports whether to refuse a proxy's new stream because of referral r.
+func (h *handover) shouldRefuse(key proxyKey, r Referral, now time.Time) bool {
 	if r.Reason == "" {
 		return false
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.seeker(key)
+	s := h.searchOf(key)
 	switch {
-	case s.began.IsZero() || now.Sub(s.last) > searchGap:
-		s.began, s.brief = now, false
-	case s.brief || now.Sub(s.began) >= r.Patience:
-		s.began, s.last, s.patience = time.Time{}, now, max(s.patience, r.Patience)
-		s.stay = min(max(2*s.stay, firstStay), longestStay)
+	case s.startedAt.IsZero() || now.Sub(s.lastSeen) > searchTimeout:
+		s.startedAt, s.isRepeat = now, false
+	case s.isRepeat || now.Sub(s.startedAt) >= r.Patience:
+		s.startedAt, s.lastSeen, s.maxPatience = time.Time{}, now, max(s.maxPatience, r.Patience)
+		s.stayDuration = min(max(2*s.stayDuration, minStay), maxStay)
 		return false
 	}
-	s.last = now
+	s.lastSeen = now
 	return true
 }
 
-// sendsOn reports whether the stream of a proxy is ended under a referral.
+// sendsOn reports whether to end a proxy's existing stream because of referral r, so that the proxy searches for
+// another replica.
 func (h *handover) sendsOn(key proxyKey, r Referral, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.seeker(key)
-	again := s.stay > 0 && r.Patience <= s.patience
-	if !s.began.IsZero() && now.Sub(s.last) < searchGap || again && now.Sub(s.last) < s.stay {
+	s := h.searchOf(key)
+	again := s.stayDuration > 0 && r.Patience <= s.maxPatience
+	if !s.startedAt.IsZero() && now.Sub(s.lastSeen) < searchTimeout || again && now.Sub(s.lastSeen) < s.stayDuration {
 		return false
 	}
-	s.began, s.last, s.brief = now, now, again
+	s.startedAt, s.lastSeen, s.isRepeat = now, now, again
 	if !again {
-		s.stay = 0
+		s.stayDuration = 0
 	}
 	return true
 }
 
-// seeker returns the entry of a proxy, which it creates if necessary. The caller must hold mu.
-func (h *handover) seeker(key proxyKey) *seeker {
-	if h.seekers[key] == nil {
-		set(&h.seekers, key, &seeker{})
+// searchOf returns a proxy's search state, and creates it if necessary. The caller must hold mu.
+func (h *handover) searchOf(key proxyKey) *replicaSearch {
+	if h.searches[key] == nil {
+		set(&h.searches, key, &replicaSearch{})
 	}
-	return h.seekers[key]
+	return h.searches[key]
 }
 
-// update stores a referral, and forgets the searches that are over.
+// update stores the current referral, and deletes the searches that have expired.
 func (h *handover) update(r Referral, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.referral = r
-	maps.DeleteFunc(h.seekers, func(_ proxyKey, s *seeker) bool { return now.Sub(s.last) > s.stay+searchGap })
+	maps.DeleteFunc(h.searches, func(_ proxyKey, s *replicaSearch) bool {
+		return now.Sub(s.lastSeen) > s.stayDuration+searchTimeout
+	})
 }
 
-// admitted ends the search of a proxy that is served because nothing speaks against it any more.
-func (h *handover) admitted(key proxyKey) {
+// endSearch forgets the search of a proxy that this replica no longer has a reason to refuse.
+func (h *handover) endSearch(key proxyKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.seekers, key)
+	delete(h.searches, key)
 }
 
-func (h *handover) current() Referral {
+func (h *handover) currentReferral() Referral {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.referral
 }
 
-// HandOver ends the streams of proxies that are better served elsewhere, and turns new ones away until it is called
-// with the zero Referral. It must be called about once a second.
+// HandOver ends the streams of proxies that should connect to another replica, and refuses new streams until it is
+// called with the zero Referral. It must be called about once a second.
 func (s *Server) HandOver(r Referral) {
 	now := time.Now()
 	s.handover.update(r, now)
@@ -131,8 +135,9 @@ func (s *Server) HandOver(r Referral) {
 	}
 }
 
-// Shed ends the streams of up to n proxies, so that they connect to another replica, and returns their number. It
-// chooses those that have been here longest, so one that has found no other replica is the last to go again.
+// Shed ends the streams of up to n proxies, so that they connect to another replica, and returns how many it ended. It
+// chooses the proxies that have been connected longest, so a proxy that found no other replica and came back is the
+// last to be chosen again.
 func (s *Server) Shed(n int) int {
 	if n <= 0 {
 		return 0
@@ -149,21 +154,22 @@ func (s *Server) Shed(n int) int {
 	return len(all)
 }
 
-// checkReferral returns the error that turns a new stream away, or nil. vetted means that the proxy has already looked
-// for a better replica.
+// checkReferral returns the error with which to refuse a new stream, or nil. vetted means that the proxy has already
+// searched for a better replica.
 func (s *Server) checkReferral(ctx context.Context, id Identity) (vetted bool, err error) {
 	if c := s.connectionOf(ctx, id); c != nil && c.closing.Load() {
 		return false, status.Error(codes.Unavailable, "this connection is being closed: connect to another replica")
 	}
-	r := s.handover.current()
-	if r.Reason != "" && !s.cfg.Stays(id) && s.handover.turnsAway(proxyKey{id.Fleet(), id.Proxy}, r, time.Now()) {
+	r := s.handover.currentReferral()
+	if r.Reason != "" && !s.cfg.Stays(id) && s.handover.shouldRefuse(proxyKey{id.Fleet(), id.Proxy}, r, time.Now()) {
 		return false, s.refer(ctx, id, r)
 	}
 	return r.Reason != "", nil
 }
 
-// vet handles the first request of a stream. A proxy that reports no versions may have just started, and takes whatever
-// it is sent. So it is turned away unless this replica is current, or no other is better.
+// vet decides at a stream's first request whether this replica may serve the proxy. A proxy that reports no versions
+// may have just started, and would accept outdated resources. So it is refused unless this replica is up to date, or
+// the proxy has found no better replica.
 func (s *stream) vet(r *request) error {
 	s.vetted = true
 	var referral Referral
@@ -172,24 +178,24 @@ func (s *stream) vet(r *request) error {
 	}
 	key := proxyKey{s.fleet.name, s.id.Proxy}
 	if referral.Reason == "" || s.srv.cfg.Stays(s.id) {
-		s.srv.handover.admitted(key)
-	} else if s.srv.handover.turnsAway(key, referral, time.Now()) {
+		s.srv.handover.endSearch(key)
+	} else if s.srv.handover.shouldRefuse(key, referral, time.Now()) {
 		return s.srv.refer(s.grpc.Context(), s.id, referral)
 	}
 	return nil
 }
 
-// refer returns the error that sends a proxy to another replica. It closes the connection soon after, because behind a
-// load balancer only a new connection leads elsewhere.
+// refer returns the error that sends a proxy to another replica. It also closes the connection shortly afterwards,
+// because behind a load balancer only a new connection can reach another replica.
 func (s *Server) refer(ctx context.Context, id Identity, r Referral) error {
 	s.stats.referrals.Add(1)
 	if c := s.connectionOf(ctx, id); c != nil && !c.closing.Swap(true) {
-		time.AfterFunc(lastWords, func() { _ = c.Close() })
+		time.AfterFunc(closeDelay, func() { _ = c.Close() })
 	}
 	return status.Error(codes.Unavailable, "connect to another replica: "+r.Reason)
 }
 
-// connectionOf returns the connection of a stream, or nil if it has no TLS.
+// connectionOf returns the connection of a stream, or nil if the stream does not use TLS.
 func (s *Server) connectionOf(ctx context.Context, id Identity) *connection {
 	all := s.connections.Load()
 	client, ok := peer.FromContext(ctx)

@@ -105,7 +105,7 @@ func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 				back, left = now.Add(pause), now
 				searches++
 			case back.IsZero() || now.Before(back):
-			case h.turnsAway(key, referral, now):
+			case h.shouldRefuse(key, referral, now):
 				back = now.Add(pause)
 			default:
 				if took := now.Sub(left); took > referral.Patience+10*time.Second ||
@@ -115,7 +115,7 @@ func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 				back, away = time.Time{}, away+now.Sub(left)
 			}
 		}
-		if most := int(24*time.Hour/longestStay) + 7; searches > most || searches < most*9/10 || away > time.Hour/2 {
+		if most := int(24*time.Hour/maxStay) + 7; searches > most || searches < most*9/10 || away > time.Hour/2 {
 			t.Fatalf("seed %d: %d searches, which took %v", seed, searches, away)
 		}
 	}
@@ -124,13 +124,13 @@ func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 func TestSettledProxyLeavesOnceABetterReplicaIsKnown(t *testing.T) {
 	var h handover
 	key, now := proxyKey{"f", "p"}, time.Now()
-	if !h.sendsOn(key, elsewhere, now) || h.turnsAway(key, elsewhere, now.Add(5*time.Second)) {
+	if !h.sendsOn(key, elsewhere, now) || h.shouldRefuse(key, elsewhere, now.Add(5*time.Second)) {
 		t.Fatal("it did not settle")
 	}
 	now = now.Add(6 * time.Second)
 	certain := Referral{Reason: "others are current", Patience: time.Minute}
 	if h.sendsOn(key, elsewhere, now) || !h.sendsOn(key, certain, now) ||
-		!h.turnsAway(key, certain, now.Add(5*time.Second)) {
+		!h.shouldRefuse(key, certain, now.Add(5*time.Second)) {
 		t.Error("a stronger referral must begin a whole search, and only that")
 	}
 }

@@ -8,40 +8,44 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A proxy never goes back in time. One that reconnects may have been served by a replica that knows more than this one.
-// Versions are content hashes and have no order, so the proxy keeps what it has until this replica has found out that
-// its own resources are current:
-//   - Nothing that the proxy has is changed or removed, and it gets no further listeners or scopes, until this replica
-//     has the whole log (Config.WaitCaughtUp). That holds even if all versions are equal, since a log that is replayed
-//     passes through older ones.
-//   - A version that this replica does not know may be newer than the log: endpoints run ahead of it, and a recovered
-//     group may have lost its last entries. The proxy keeps such a version until Config.Confirm allows otherwise.
+// A proxy is never sent older resources than it already has. A proxy that reconnects may come from a replica that is
+// ahead of this one. Versions are content hashes and have no order, so the proxy keeps its resources until this replica
+// has confirmed that its own resources are current:
+//   - Until this replica has applied the whole log (Config.WaitCaughtUp), none of the proxy's resources is changed or
+//     removed, and the proxy gets no additional listeners or scopes. This applies even if all versions are equal,
+//     because replaying the log passes through older versions.
+//   - A version that this replica does not know may be newer than the log: endpoints are sent before they are in the
+//     log, and a recovered group may have lost its last entries. The proxy keeps such a version until Config.Confirm
+//     allows a change.
 //   - Endpoints that Server.Endpoints delivers during the stream do not wait for the log, so proxies follow their pods
-//     without a quorum. But the network may have held them up, so an unknown version waits for Config.Confirm until
-//     that is overdue.
+//     even without a quorum. But the network may have delayed these endpoints, so they replace an unknown version only
+//     once Config.Confirm allows it, or the confirmation is overdue.
 //
-// What a proxy asks for and does not have is not held, so a starting proxy does not wait for a leader.
+// Resources that a proxy requests and does not have yet are not held back, so a starting proxy does not wait for a
+// leader.
 
-// Confirmed says which resources of a fleet are known to be no older than those that other replicas have served.
+// Confirmed says which of a fleet's resources are known to be at least as new as any that other replicas have served.
 type Confirmed struct {
-	// Endpoints reports whether that holds for endpoints that consist of these parts; nil = for none. It must not block.
+	// Endpoints reports whether the endpoints that consist of the given parts are confirmed. Nil means that no
+	// endpoints are confirmed. The function must not block.
 	Endpoints func(resource.Parts) bool
-	// Others means that it holds for all other types, once Config.WaitCaughtUp has succeeded.
+	// Others means that all other resource types are confirmed, once Config.WaitCaughtUp has succeeded.
 	Others bool
-	// Overdue means that endpoints from Server.Endpoints no longer wait for a confirmation. Those from the log still do.
+	// Overdue means that endpoints from Server.Endpoints no longer wait for a confirmation. Endpoints from the log
+	// still wait.
 	Overdue bool
 }
 
 // behind reports whether this replica's listeners, routes, clusters and secrets may be older than the client's.
 func (s *stream) behind() bool { return s.ahead || s.doubt != nil && !s.doubt.Others }
 
-// keeps reports whether the client keeps what it has instead of being sent an item, which may be older.
+// keeps reports whether an item is held back because it may be older than the client's version.
 func (s *stream) keeps(t resource.Type, it *item) bool {
 	if !s.ahead && s.doubt == nil {
 		return false
 	}
 	sub := &s.types[t]
-	if !sub.present.has(it.id) { // it may have been deleted since
+	if !sub.present.has(it.id) { // The resource may have been deleted in a change that this replica lacks.
 		return sub.resumed && (t == resource.Listener || t == resource.Scope || s.agentOf != nil) && s.behind()
 	}
 	held := sub.held[it.id]
@@ -61,8 +65,8 @@ func (s *stream) keeps(t resource.Type, it *item) bool {
 	return s.doubt != nil && (s.doubt.Endpoints == nil || !s.doubt.Endpoints(it.parts))
 }
 
-// hold begins to find out whether this replica is up to date, for a client that reported versions. unknown means that
-// this replica does not know some of them.
+// hold starts checking whether this replica is up to date, for a client that reported versions. unknown means that this
+// replica does not know some of those versions.
 func (s *stream) hold(unknown bool) {
 	cfg := &s.srv.cfg
 	if !s.holding && cfg.WaitCaughtUp != nil {
@@ -92,7 +96,7 @@ func (s *stream) hold(unknown bool) {
 	})
 }
 
-// retryCaughtUp calls wait until it succeeds. It fails while there is no leader.
+// retryCaughtUp calls wait until it succeeds or ctx ends. wait fails while there is no leader.
 func retryCaughtUp(ctx context.Context, wait func(context.Context, string) error, fleet string, retry time.Duration,
 	log *slog.Logger) {
 	for try := 0; ctx.Err() == nil; try++ {
@@ -106,7 +110,8 @@ func retryCaughtUp(ctx context.Context, wait func(context.Context, string) error
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(min(retry, retry/8*time.Duration(try+1))): // an election is soon over
+		case <-time.After(min(retry, retry/8*time.Duration(try+1))):
+			// Retry quickly at first, because elections are short.
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // levelHeader is the header in which a proxy reports its format level. A proxy that lies about it harms only itself.
 const levelHeader = "fleetgate-level"
 
-// levelOf returns the level that a proxy reports, 0 if it reports none.
+// levelOf returns the format level that a proxy reports, or 0 if it reports none.
 func levelOf(g grpc.ServerStream) int {
 	values := metadata.ValueFromIncomingContext(g.Context(), levelHeader)
 	if len(values) == 0 {

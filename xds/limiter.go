@@ -8,51 +8,53 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// This file has the limiter of the bootstrap: see resource.Limiter.
+// This file builds the bootstrap's rate limiter listener: see resource.Limiter.
 
-// limiterBuckets is the number of buckets that each class keeps. Above it, the one that was idle longest is forgotten.
+// limiterBuckets is the maximum number of buckets in each class. Beyond that, Envoy evicts the least recently used
+// bucket.
 const limiterBuckets = 50_000
 
 //go:embed limiter.lua
-var hashKeys string
+var hashKeysScript string
 
 const (
-	typeExtensions   = "type.googleapis.com/envoy.extensions."
-	typeFilterConfig = "type.googleapis.com/envoy.config.route.v3.FilterConfig"
+	extensionTypePrefix = "type.googleapis.com/envoy.extensions."
+	typeFilterConfig    = "type.googleapis.com/envoy.config.route.v3.FilterConfig"
 )
 
 func limiterListener(c BootstrapConfig) object {
 	const lua = "envoy.filters.http.lua"
 	filters := []any{object{"name": lua, "disabled": true, "typed_config": object{
-		"@type":               typeExtensions + "filters.http.lua.v3.Lua",
-		"default_source_code": object{"inline_string": resource.LuaSHA256 + hashKeys}}}}
+		"@type":               extensionTypePrefix + "filters.http.lua.v3.Lua",
+		"default_source_code": object{"inline_string": resource.LuaSHA256 + hashKeysScript}}}}
 	for _, class := range resource.BucketClasses() {
 		filters = append(filters, bucketFilter(class))
 	}
 	filters = append(filters, object{"name": "envoy.filters.http.router",
-		"typed_config": object{"@type": typeExtensions + "filters.http.router.v3.Router"}})
+		"typed_config": object{"@type": extensionTypePrefix + "filters.http.router.v3.Router"}})
 	admit := object{"status": 200}
 	var routes []any
 	if c.Agent != "" {
-		routes = refusals()
+		routes = refusalRoutes()
 	}
 	routes = append(routes,
 		object{"direct_response": admit,
 			"match":                   object{"prefix": "", "headers": []any{object{"name": resource.LimiterHashed}}},
 			"typed_per_filter_config": object{lua: object{"@type": typeFilterConfig, "config": object{}}}},
 		object{"direct_response": admit, "match": object{"prefix": ""}})
-	return ownListener(resource.Limiter, multiplexed, filters, routes)
+	return internalListener(resource.Limiter, multiplexed, filters, routes)
 }
 
-// refusals returns the routes for resource.LimiterRefused. Each runs only the filter of its class, with a bucket that
-// holds nothing, so that the response and the statistics are those of any other refusal.
-func refusals() (routes []any) {
+// refusalRoutes returns the routes for requests with the resource.LimiterRefused header. Each route runs only the
+// filter of its class, with an empty bucket, so that the response and the statistics are the same as for any other
+// denied request.
+func refusalRoutes() (routes []any) {
 	for _, class := range resource.BucketClasses() {
 		filters := object{}
 		for _, other := range resource.BucketClasses() {
 			filters[other.String()] = object{"@type": typeFilterConfig, "disabled": true}
 		}
-		filters[class.String()] = localLimit(class, object{"max_tokens": 0, "fill_interval": "86400s"})
+		filters[class.String()] = localLimitConfig(class, object{"max_tokens": 0, "fill_interval": "86400s"})
 		named := object{"name": resource.LimiterRefused, "string_match": object{"exact": class.String()}}
 		routes = append(routes, object{"match": object{"prefix": "", "headers": []any{named}},
 			"direct_response": object{"status": 429}, "typed_per_filter_config": filters})
@@ -60,19 +62,20 @@ func refusals() (routes []any) {
 	return routes
 }
 
-// localLimit returns the configuration of a class with only a default bucket.
-func localLimit(class resource.BucketClass, bucket object) object {
+// localLimitConfig returns the local rate limit configuration for a class, with only a default bucket.
+func localLimitConfig(class resource.BucketClass, bucket object) object {
 	always := object{"default_value": object{"numerator": 100}}
 	return object{
-		"@type":       typeExtensions + "filters.http.local_ratelimit.v3.LocalRateLimit",
+		"@type":       extensionTypePrefix + "filters.http.local_ratelimit.v3.LocalRateLimit",
 		"stat_prefix": class.String(), "filter_enabled": always, "filter_enforced": always, "token_bucket": bucket,
-		// Envoy's own Retry-After is the time to the next token, not to the next request.
+		// Envoy's own Retry-After is the time until the next token, but a request needs many tokens.
 		"response_headers_to_add": []any{object{"header": object{"key": "retry-after",
 			"value": "%REQ(" + class.WaitHeader() + ")%"}}},
 	}
 }
 
-// bucketFilter holds the buckets of one class. One filter for all classes would charge the longest period first.
+// bucketFilter returns the filter that holds the buckets of one class. A single filter for all classes would charge the
+// longest period first.
 func bucketFilter(class resource.BucketClass) object {
 	bucket := func(period time.Duration) object {
 		return object{"max_tokens": resource.LimiterTokens, "tokens_per_fill": resource.LimiterTokens,
@@ -85,15 +88,15 @@ func bucketFilter(class resource.BucketClass) object {
 				"descriptor_key": "key"}}}})
 	}
 	// A request that charges no bucket of the class takes one token from the default one, which never runs out.
-	config := localLimit(class, bucket(time.Second))
+	config := localLimitConfig(class, bucket(time.Second))
 	config["always_consume_default_token_bucket"] = false
 	config["descriptors"] = []any{object{"entries": []any{object{"key": "key"}}, "token_bucket": bucket(class.Length)}}
 	config["rate_limits"], config["max_dynamic_descriptors"] = charges, limiterBuckets
 	return object{"name": class.String(), "typed_config": config}
 }
 
-// limiterStats returns the patterns of the limiter's statistics that would count a client's request or connection
-// twice, or count requests that a class has nothing to do with.
+// limiterStats returns patterns for the statistics to exclude. These statistics would count a client's request or
+// connection twice, or count requests that do not use a class.
 func limiterStats() (out []any) {
 	for _, prefix := range []string{"http.", "listener.", "cluster."} {
 		out = append(out, object{"prefix": prefix + resource.Limiter + "."},

@@ -13,18 +13,19 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A fleet has one version of each load assignment, in which endpoints may have hints (resource.HintPrefix). On its way
-// to a proxy that has said where it runs, the endpoints for other places get a lower priority. They are not dropped, so
-// that they take over from unhealthy ones, and keep the sessions that began at another proxy. Envoy's own zone-aware
-// routing knows no nodes, and works neither with hashing nor with the weights of streams.
+// A fleet has one version of each load assignment, whose endpoints may have topology hints (resource.HintPrefix). When
+// the assignment is sent to a proxy that has reported its node or zone, the endpoints for other nodes or zones get a
+// lower priority. They are not dropped, so that they can take over from unhealthy endpoints, and keep serving sessions
+// that began at another proxy. Envoy's own zone-aware routing does not know about nodes, and works neither with hashing
+// nor with the weights of L4 routes.
 //
-// The version stays the same, because a proxy does not move.
+// The version stays the same, because a proxy never changes its node or zone.
 
 // The headers by which a proxy says where it runs.
 const zoneHeader, nodeHeader = "fleetgate-zone", "fleetgate-node"
 
-// Field numbers of ClusterLoadAssignment, LocalityLbEndpoints, and an entry of a map.
-const assignmentGroups, groupEndpoints, groupPriority, entryKey = 2, 2, 5, 1
+// Protobuf field numbers in ClusterLoadAssignment, LocalityLbEndpoints (a group) and a map entry.
+const assignmentGroupsField, groupEndpointsField, groupPriorityField, mapKeyField = 2, 2, 5, 1
 
 // hasHints reports whether a resource is a load assignment that may have hints.
 func hasHints(r resource.Resource) bool {
@@ -38,30 +39,31 @@ func placeOf(g grpc.ServerStream, header string) string {
 	if len(values) == 0 {
 		return ""
 	}
-	return printable(values[0][:min(len(values[0]), 253)]) // the longest name of a node
+	return printable(values[0][:min(len(values[0]), 253)]) // the maximum length of a node name
 }
 
-// ownHints returns the marshalled hints for this client, the preferred one first.
-func (s *stream) ownHints() (out []string) {
+// clientHints returns the marshalled hints for this client's node and zone, in order of preference.
+func (s *stream) clientHints() (out []string) {
 	if node := metadata.ValueFromIncomingContext(s.grpc.Context(), nodeHeader); len(node) > 0 {
-		out = append(out, string(appendString(nil, entryKey, resource.NodeHint(s.id.Cluster, node[0]))))
+		out = append(out, string(appendString(nil, mapKeyField, resource.NodeHint(s.id.Cluster, node[0]))))
 	}
 	if zone := metadata.ValueFromIncomingContext(s.grpc.Context(), zoneHeader); len(zone) > 0 {
-		out = append(out, string(appendString(nil, entryKey, resource.ZoneHint(s.id.Cluster, zone[0]))))
+		out = append(out, string(appendString(nil, mapKeyField, resource.ZoneHint(s.id.Cluster, zone[0]))))
 	}
 	return out
 }
 
-// nearby returns the frame of a load assignment with hints for this client.
-func (s *stream) nearby(it *item) mem.BufferSlice {
-	own, message := s.ownHints(), it.message()
-	if firstIn(message, own) == "" {
+// prioritizedEntry returns the encoded entry of a load assignment, with priorities that prefer the endpoints hinted for
+// this client.
+func (s *stream) prioritizedEntry(it *item) mem.BufferSlice {
+	own, message := s.clientHints(), it.message()
+	if firstHintIn(message, own) == "" {
 		return it.entry
 	}
 	var out []byte
 	eachField(message, func(number protowire.Number, whole, content []byte) {
-		if number == assignmentGroups {
-			out = appendGroups(out, string(content), firstIn(string(content), own))
+		if number == assignmentGroupsField {
+			out = appendGroups(out, string(content), firstHintIn(string(content), own))
 		} else {
 			out = append(out, whole...)
 		}
@@ -69,25 +71,26 @@ func (s *stream) nearby(it *item) mem.BufferSlice {
 	return frameEntry(resource.Endpoints, resource.Resource{Name: it.name, Version: it.version, Bytes: [][]byte{out}})
 }
 
-// firstIn returns the first hint that a marshalled message contains, "" = none.
-func firstIn(marshalled string, hints []string) string {
+// firstHintIn returns the first of the hints that a marshalled message contains, or "" if it contains none.
+func firstHintIn(marshalled string, hints []string) string {
 	if at := slices.IndexFunc(hints, func(hint string) bool { return strings.Contains(marshalled, hint) }); at >= 0 {
 		return hints[at]
 	}
 	return ""
 }
 
-// appendGroups appends a group of endpoints to a load assignment. Those without the hint move to a copy of the group
-// with priority 1. Only groups with priority 0 have such hints; those of other clusters make room.
+// appendGroups appends a group of endpoints (a LocalityLbEndpoints) to a load assignment. Endpoints without the hint
+// move to a copy of the group with priority 1. Only groups with priority 0 have hints for this client. The groups of
+// other member clusters move down by one priority to make room.
 func appendGroups(out []byte, group, hint string) []byte {
 	var common, near, far []byte
 	priority := uint64(0)
 	eachField(group, func(number protowire.Number, whole, content []byte) {
 		switch {
-		case number == groupPriority:
+		case number == groupPriorityField:
 			priority, _ = protowire.ConsumeVarint(content)
 			priority++
-		case number != groupEndpoints:
+		case number != groupEndpointsField:
 			common = append(common, whole...)
 		case bytes.Contains(content, []byte(hint)):
 			near = append(near, whole...)
@@ -96,17 +99,17 @@ func appendGroups(out []byte, group, hint string) []byte {
 		}
 	})
 	add := func(endpoints []byte, priority uint64) {
-		last := protowire.AppendVarint(protowire.AppendTag(nil, groupPriority, protowire.VarintType), priority)
-		out = appendString(out, assignmentGroups, string(slices.Concat(common, endpoints, last)))
+		last := protowire.AppendVarint(protowire.AppendTag(nil, groupPriorityField, protowire.VarintType), priority)
+		out = appendString(out, assignmentGroupsField, string(slices.Concat(common, endpoints, last)))
 	}
 	add(near, priority)
-	if hint != "" { // even if it is empty: priorities must have no gap
+	if hint != "" { // Add the group even if it is empty, because priorities must have no gaps.
 		add(far, priority+1)
 	}
 	return out
 }
 
-// eachField calls f with each field of a well-formed message, and with its value.
+// eachField calls f for each field of a well-formed message, with the field's whole encoding and with its value alone.
 func eachField(message string, f func(number protowire.Number, whole, content []byte)) {
 	for rest := []byte(message); len(rest) > 0; {
 		number, kind, size := protowire.ConsumeField(rest)

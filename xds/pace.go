@@ -6,34 +6,36 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Envoy applies all changes on one thread, and two kinds of resources are expensive for it. They are paced, so that a
-// burst of changes becomes few updates, and leaves the thread free for routes, endpoints and secrets:
-//   - Replacing a listener takes about 0.3 ms for each filter chain, and the replaced one keeps about 4 KiB for each
-//     until the drain time is over, 30 s by default. A token bucket limits the chains that are replaced.
-//   - A client with grown listeners has each route twice: in a scope, and in the plain RouteConfiguration, which only
-//     its old connections use. After each plain one, it gets a pause in proportion to the time that it took.
+// Envoy applies all configuration changes on one thread, and two kinds of resources are expensive for it. Their updates
+// are rate-limited (paced), so that a burst of changes becomes a few updates, and the thread stays free for routes,
+// endpoints and secrets:
+//   - Replacing a listener takes about 0.3 ms per filter chain, and the old listener keeps about 4 KiB per chain until
+//     the drain time is over, 30 s by default. A token bucket limits the number of replaced chains.
+//   - A client with grown listeners (see forms.go) has each route twice: in a scope, and in the plain
+//     RouteConfiguration that only its old connections use. After each plain RouteConfiguration, the next one waits in
+//     proportion to the time that the client took to apply it.
 
 const (
-	// Within 30 s, at most burstChains + 30 * chainsPerSecond chains are replaced, which keep 150 MiB.
-	burstChains     = 25_000
-	chainsPerSecond = 440
-	chainTime       = time.Second / chainsPerSecond
-	fewChains       = 64 // listeners with up to this many chains are not paced
-	inlinedWeight   = 3  // a chain with its Extension inlined keeps as much memory as this many others
+	// Within 30 s, at most maxBurstChains + 30 * chainsPerSecond chains are replaced. They occupy 150 MiB.
+	maxBurstChains   = 25_000
+	chainsPerSecond  = 440
+	chainRefillTime  = time.Second / chainsPerSecond
+	maxUnpacedChains = 64 // listeners with up to this many chains are not paced
+	inlinedWeight    = 3  // a chain with an inlined Extension uses as much memory as this many others
 
-	plainPause    = 9 // times the time that the client took to answer
-	maxPlainPause = 30 * time.Second
+	plainPauseFactor = 9 // the pause, as a multiple of the client's time to ACK
+	maxPlainPause    = 30 * time.Second
 )
 
-// pace is the state of one stream's pacing.
+// pace is the pacing state of one stream.
 type pace struct {
-	refilled  time.Time                // when the bucket is full again
-	plainFrom time.Time                // when the next plain RouteConfiguration may be sent
-	took      map[uint32]time.Duration // by id of such a RouteConfiguration: the time that its last ACK took
-	waiting   []Exception              // what the last plan held back
+	bucketFullAt time.Time                // when the token bucket is full again
+	nextPlainAt  time.Time                // when the next plain RouteConfiguration may be sent
+	ackDurations map[uint32]time.Duration // time that the last ACK took, by plain RouteConfiguration id
+	waiting      []Exception              // the resources that the last plan held back
 }
 
-// isPaced reports whether a newer version of a resource that the client has must wait, and records why.
+// isPaced reports whether an update to a resource that the client already has must wait, and records the reason.
 func (s *stream) isPaced(t resource.Type, it *item, now time.Time) bool {
 	why := ""
 	switch {
@@ -58,10 +60,11 @@ func (s *stream) paceListener(it *item, now time.Time) string {
 	if cost == 0 {
 		return ""
 	}
-	if len(s.types[resource.Listener].inflight) > 0 || s.isWarming() { // Envoy would discard the one that is warming
+	// Envoy would discard the listener that is still warming.
+	if len(s.types[resource.Listener].inflight) > 0 || s.isWarming() {
 		return "held back until the proxy has loaded the previous version"
 	}
-	if from := s.pace.refilled.Add(min(cost-burstChains*chainTime, 0)); now.Before(from) {
+	if from := s.pace.bucketFullAt.Add(min(cost-maxBurstChains*chainRefillTime, 0)); now.Before(from) {
 		s.wakeAt(from)
 		return "held back for a moment: the proxy still drains many earlier versions"
 	}
@@ -74,43 +77,45 @@ func (s *stream) replacementCost(next *item) time.Duration {
 	if held := s.types[resource.Listener].held[next.id]; held != nil && !held.opaque {
 		chains = held.listener.chains
 	}
-	if chains <= fewChains {
+	if chains <= maxUnpacedChains {
 		return 0
 	}
-	if !s.extended {
+	if !s.usesECDS {
 		chains *= inlinedWeight
 	}
-	return time.Duration(chains) * chainTime
+	return time.Duration(chains) * chainRefillTime
 }
 
-// chargeListener takes the tokens for a listener that is about to be sent.
+// chargeListener takes tokens from the bucket for a listener that is about to be sent.
 func (s *stream) chargeListener(it *item, now time.Time) {
 	if s.types[resource.Listener].present.has(it.id) {
-		s.pace.refilled = later(s.pace.refilled, now).Add(s.replacementCost(it))
+		s.pace.bucketFullAt = later(s.pace.bucketFullAt, now).Add(s.replacementCost(it))
 	}
 }
 
-// maySendPlain reports whether the client has answered the last superseded RouteConfiguration, and had its pause.
+// maySendPlain reports whether the next plain RouteConfiguration may be sent: the client has answered the previous one,
+// and the pause is over.
 func (s *stream) maySendPlain(now time.Time) bool {
 	for _, r := range s.types[resource.Route].inflight {
 		if r.superseded {
 			return false
 		}
 	}
-	if now.Before(s.pace.plainFrom) {
-		s.wakeAt(s.pace.plainFrom)
+	if now.Before(s.pace.nextPlainAt) {
+		s.wakeAt(s.pace.nextPlainAt)
 		return false
 	}
 	return true
 }
 
-// pauseAfter begins the pause after the ACK of a superseded RouteConfiguration. The shorter of its last two times
-// counts, because the client may have been busy with something else, such as loading its scopes.
+// pauseAfter starts the pause after the ACK of a plain RouteConfiguration that scopes have superseded. It uses the
+// shorter of the last two ACK times, because the client may have been busy with something else, such as loading its
+// scopes.
 func (p *pace) pauseAfter(r *response, now time.Time) {
-	if p.took == nil {
-		p.took = map[uint32]time.Duration{}
+	if p.ackDurations == nil {
+		p.ackDurations = map[uint32]time.Duration{}
 	}
 	id, took := r.items[0].id, now.Sub(r.sent)
-	p.plainFrom = later(p.plainFrom, now.Add(min(plainPause*min(took, p.took[id]), maxPlainPause)))
-	p.took[id] = took
+	p.nextPlainAt = later(p.nextPlainAt, now.Add(min(plainPauseFactor*min(took, p.ackDurations[id]), maxPlainPause)))
+	p.ackDurations[id] = took
 }

@@ -33,7 +33,7 @@ func startChained(t *testing.T, chains int) (*Server, *peerOf) {
 // TestBurstOfTenantsBecomesFewListeners changes a listener twenty times a second, for two minutes.
 func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
 	const changes, drain, budget = 2400, 30 * time.Second, 150 << 20 / (4 << 10)
-	for chains, atOnce := range map[int]int{fewChains: changes, 200: 120, 2000: 12, 12_000: 2} {
+	for chains, atOnce := range map[int]int{maxUnpacedChains: changes, 200: 120, 2000: 12, 12_000: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := startChained(t, chains)
 			var draining []time.Time
@@ -50,12 +50,12 @@ func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
 					t.Fatalf("%d chains: change %d was delayed", chains, i+1)
 				}
 				draining = slices.DeleteFunc(draining, func(since time.Time) bool { return time.Since(since) >= drain })
-				if chains > fewChains && len(draining)*chains > budget {
+				if chains > maxUnpacedChains && len(draining)*chains > budget {
 					t.Fatalf("%d listeners of %d chains drain", len(draining), chains)
 				}
 				time.Sleep(50 * time.Millisecond)
 			}
-			if last != fmt.Sprint(extendedVersion, 1+changes) {
+			if last != fmt.Sprint(ecdsVersionPrefix, 1+changes) {
 				t.Errorf("%d chains: the proxy was left with version %s", chains, last)
 			}
 		})
@@ -65,7 +65,7 @@ func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
 // TestPacedListenerHoldsUpOnlyItsDirectory, and the report says so.
 func TestPacedListenerHoldsUpOnlyItsDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := startChained(t, burstChains)
+		s, p := startChained(t, maxBurstChains)
 		directory := resource.DirectoryName("l")
 		put(s, 2, chained(2, 1000), routeOf(directory, "1"))
 		p.expect(resource.Listener, "l")

@@ -7,28 +7,28 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// QuestionsMethod is the gRPC method of a second stream that an agent may open once its first one is accepted. On it,
-// the replica sends questions, and the agent answers each in turn. Both are a google.protobuf.BytesValue. The stream
-// is idle between questions. It ends when the agent's first stream ends.
+// QuestionsMethod is the gRPC method of a second stream, which an agent may open once its SDS stream is accepted. The
+// replica sends queries on it, and the agent answers them in order. Queries and answers are google.protobuf.BytesValue
+// messages. The stream is idle between queries, and ends when the agent's SDS stream ends.
 const QuestionsMethod = "/fleetgate.Agent/Questions"
 
 var questionsService = grpc.ServiceDesc{ServiceName: "fleetgate.Agent", HandlerType: (*any)(nil),
 	Streams: []grpc.StreamDesc{{StreamName: "Questions", ServerStreams: true, ClientStreams: true,
-		Handler: func(s any, g grpc.ServerStream) error { return s.(*Server).passQuestions(g) }}}}
+		Handler: func(s any, g grpc.ServerStream) error { return s.(*Server).serveQueries(g) }}}}
 
-// question is a question for one agent.
-type question struct {
+// agentQuery is a query for one agent.
+type agentQuery struct {
 	body    []byte
-	answers chan<- []byte // has room for the answer; nil = the agent gave none
+	answers chan<- []byte // buffered; receives nil if the agent gives no answer
 }
 
-// questions holds those that wait for one agent. An agent that lets maxQuestions wait is not asked.
-type questions chan question
+// queryQueue holds the pending queries for one agent. While it holds maxQueuedQueries, new queries skip that agent.
+type queryQueue chan agentQuery
 
-const maxQuestions = 8
+const maxQueuedQueries = 8
 
-// passQuestions serves the second stream of an agent.
-func (s *Server) passQuestions(g grpc.ServerStream) error {
+// serveQueries serves an agent's query stream: see QuestionsMethod.
+func (s *Server) serveQueries(g grpc.ServerStream) error {
 	id, err := s.identify(g.Context())
 	if err != nil {
 		return err
@@ -37,41 +37,41 @@ func (s *Server) passQuestions(g grpc.ServerStream) error {
 	proxy := s.proxies[proxyKey{id.Fleet(), id.Proxy}]
 	s.mu.Unlock()
 	if proxy == nil {
-		return errElsewhere
+		return errWrongReplica
 	}
 	agent := proxy.agent.stream.Load()
 	if agent == nil {
-		return errElsewhere
+		return errWrongReplica
 	}
-	waiting := make(questions, maxQuestions)
-	proxy.agent.questions.Store(&waiting)
-	defer proxy.agent.questions.CompareAndSwap(&waiting, nil)
-	// Only the return of this handler interrupts a call that waits for the agent, so the calls need another goroutine.
+	waiting := make(queryQueue, maxQueuedQueries)
+	proxy.agent.queries.Store(&waiting)
+	defer proxy.agent.queries.CompareAndSwap(&waiting, nil)
+	// A blocked SendMsg or RecvMsg ends only when this handler returns, so these calls need their own goroutine.
 	ended := make(chan error, 1)
-	go func() { ended <- waiting.pass(g) }()
+	go func() { ended <- waiting.forwardAll(g) }()
 	select {
 	case err := <-ended:
 		return err
 	case <-agent.grpc.Context().Done():
-		return errElsewhere
+		return errWrongReplica
 	}
 }
 
-// pass passes each question on, until the stream ends.
-func (waiting questions) pass(g grpc.ServerStream) error {
+// forwardAll sends each queued query to the agent, until the stream ends.
+func (waiting queryQueue) forwardAll(g grpc.ServerStream) error {
 	for {
 		select {
 		case <-g.Context().Done():
 			return nil
 		case q := <-waiting:
-			if err := q.pass(g); err != nil {
+			if err := q.forward(g); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-func (q question) pass(g grpc.ServerStream) error {
+func (q agentQuery) forward(g grpc.ServerStream) error {
 	var answer wrapperspb.BytesValue
 	err := g.SendMsg(wrapperspb.Bytes(q.body))
 	if err == nil {
@@ -84,14 +84,15 @@ func (q question) pass(g grpc.ServerStream) error {
 	return err
 }
 
-// AskAgents sends a question to the agents of a fleet's proxies at this replica, and returns the answers that arrive
-// before ctx ends. The agents of earlier releases are not asked. An answer may be anything that a proxy sends.
+// AskAgents sends a query to the agents of the fleet's proxies that are connected to this replica. It returns the
+// answers that arrive before ctx ends. Agents of earlier releases are skipped. The answers come from proxies and are
+// not validated.
 func (s *Server) AskAgents(ctx context.Context, fleet string, body []byte) (out [][]byte) {
-	agents := s.questionsOf(fleet)
+	agents := s.queryQueuesOf(fleet)
 	answers, asked := make(chan []byte, len(agents)), 0
 	for _, agent := range agents {
 		select {
-		case agent <- question{body, answers}:
+		case agent <- agentQuery{body, answers}:
 			asked++
 		default:
 		}
@@ -109,7 +110,7 @@ func (s *Server) AskAgents(ctx context.Context, fleet string, body []byte) (out 
 	return out
 }
 
-func (s *Server) questionsOf(fleet string) (out []questions) {
+func (s *Server) queryQueuesOf(fleet string) (out []queryQueue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.fleets[fleet]
@@ -119,7 +120,7 @@ func (s *Server) questionsOf(fleet string) (out []questions) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	for _, st := range f.streams {
-		if q := st.agent.questions.Load(); q != nil {
+		if q := st.agent.queries.Load(); q != nil {
 			out = append(out, *q)
 		}
 	}

@@ -34,7 +34,7 @@ func (p *parrot) RecvMsg(m any) error {
 
 func openParrot(t *testing.T, s *Server) *parrot {
 	p := &parrot{pipe: newPipe()}
-	go func() { defer close(p.ended); defer p.cancel(); p.err = s.passQuestions(p) }()
+	go func() { defer close(p.ended); defer p.cancel(); p.err = s.serveQueries(p) }()
 	t.Cleanup(func() { p.cancel(); <-p.ended })
 	synctest.Wait()
 	return p
@@ -54,7 +54,7 @@ func TestAgentsAreAskedOnlyForTheirFleet(t *testing.T) {
 			}
 		}
 		put(s, 5, listenerOf("l", "1", "rc", 80))
-		if early := openParrot(t, s); !errors.Is(early.err, errElsewhere) {
+		if early := openParrot(t, s); !errors.Is(early.err, errWrongReplica) {
 			t.Fatalf("without its proxy, the stream gets %v", early.err)
 		}
 		openWithAgent(t, s).ask(resource.Listener)
@@ -71,13 +71,13 @@ func TestAgentsAreAskedOnlyForTheirFleet(t *testing.T) {
 
 		agent = openAgent(t, s, nil)
 		silent := openParrot(t, s)
-		for range 1 + maxQuestions {
+		for range 1 + maxQueuedQueries {
 			ask(fleetName, "hang", 0, time.Second)
 		}
 		ask(fleetName, "too many", 0, 0)
 		agent.cancel()
 		synctest.Wait()
-		if !errors.Is(silent.err, errElsewhere) {
+		if !errors.Is(silent.err, errWrongReplica) {
 			t.Errorf("after the agent's first stream, the one that owes an answer has ended with %v", silent.err)
 		}
 	})

@@ -8,28 +8,30 @@ import (
 	"unsafe"
 )
 
-// rawSocket is a TCP connection that makes its system calls without telling the scheduler. They cannot block, but a
-// write lasts long enough for the runtime to assume so, and to hand the processor to another thread. When a change is
-// sent to many proxies, that would happen all the time. Deadlines, Close and waiting are still left to package net.
+// rawSocket is a TCP connection that makes its system calls without telling the Go scheduler. The calls cannot block,
+// but a write takes long enough for the runtime to assume that it does, and to hand the processor to another thread.
+// That would happen constantly while a change is sent to many proxies. Package net still handles deadlines, Close and
+// waiting.
 type rawSocket struct {
 	net.Conn
 	raw         syscall.RawConn
 	read, write transfer
 }
 
-// transfer is the state of the read or write in progress. A field, unlike a closure, needs no allocation for each.
+// transfer is the state of the read or write in progress. It is kept in a field, because a closure would allocate on
+// every call.
 type transfer struct {
-	buf   []byte
-	done  int
-	errno syscall.Errno
-	try   func(fd uintptr) (finished bool)
+	buf       []byte
+	bytesDone int
+	errno     syscall.Errno
+	attempt   func(fd uintptr) (finished bool)
 }
 
-// maxTransfer limits the bytes of one system call, since garbage collections have to wait for it.
-const maxTransfer = 128 << 10
+// maxTransferSize limits the bytes per system call, because the garbage collector has to wait for the call to return.
+const maxTransferSize = 128 << 10
 
-// newSocket returns c, in a form that costs less if it is a TCP connection. One goroutine at a time may read from the
-// result, and one may write to it.
+// newSocket wraps a TCP connection in a cheaper rawSocket, and returns any other connection unchanged. At most one
+// goroutine at a time may read from the result, and at most one may write to it.
 func newSocket(c net.Conn) net.Conn {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
@@ -40,7 +42,7 @@ func newSocket(c net.Conn) net.Conn {
 		return c
 	}
 	s := &rawSocket{Conn: c, raw: raw}
-	s.read.try, s.write.try = s.read.tryRead, s.write.tryWrite
+	s.read.attempt, s.write.attempt = s.read.tryRead, s.write.tryWrite
 	return s
 }
 
@@ -50,7 +52,7 @@ func (s *rawSocket) Read(b []byte) (int, error) {
 		return 0, nil
 	}
 	s.read.buf = b
-	n, err := s.read.end("read", s.raw.Read(s.read.try))
+	n, err := s.read.finish("read", s.raw.Read(s.read.attempt))
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -60,40 +62,40 @@ func (s *rawSocket) Read(b []byte) (int, error) {
 // Write implements net.Conn.
 func (s *rawSocket) Write(b []byte) (int, error) {
 	s.write.buf = b
-	return s.write.end("write", s.raw.Write(s.write.try))
+	return s.write.finish("write", s.raw.Write(s.write.attempt))
 }
 
 func (t *transfer) tryRead(fd uintptr) (finished bool) {
-	t.call(syscall.SYS_READ, fd)
+	t.doSyscall(syscall.SYS_READ, fd)
 	return t.errno != syscall.EAGAIN
 }
 
 func (t *transfer) tryWrite(fd uintptr) (finished bool) {
-	for t.errno = 0; t.errno == 0 && t.done < len(t.buf); {
-		t.call(syscall.SYS_WRITE, fd)
+	for t.errno = 0; t.errno == 0 && t.bytesDone < len(t.buf); {
+		t.doSyscall(syscall.SYS_WRITE, fd)
 	}
 	return t.errno != syscall.EAGAIN
 }
 
-// call makes a system call with the rest of the buffer, which must not be empty.
-func (t *transfer) call(number, fd uintptr) {
-	rest := t.buf[t.done:]
+// doSyscall reads or writes the rest of the buffer, which must not be empty.
+func (t *transfer) doSyscall(number, fd uintptr) {
+	rest := t.buf[t.bytesDone:]
 	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
 		var n uintptr
 		n, _, t.errno = syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&rest[0])),
-			uintptr(min(len(rest), maxTransfer)))
+			uintptr(min(len(rest), maxTransferSize)))
 		if t.errno == 0 {
-			t.done += int(n)
+			t.bytesDone += int(n)
 		}
 	}
 }
 
-// end returns the result of a transfer, given the error of waiting for the socket, and resets it.
-func (t *transfer) end(name string, err error) (int, error) {
+// finish returns the result of a transfer, and resets the transfer. err is the error from waiting for the socket.
+func (t *transfer) finish(name string, err error) (int, error) {
 	if err == nil && t.errno != 0 {
 		err = os.NewSyscallError(name, t.errno)
 	}
-	n := t.done
-	t.buf, t.done, t.errno = nil, 0, 0
+	n := t.bytesDone
+	t.buf, t.bytesDone, t.errno = nil, 0, 0
 	return n, err
 }

@@ -4,5 +4,5 @@ package xds
 
 import "net"
 
-// newSocket returns c: see socket_linux.go.
+// newSocket returns c unchanged. See socket_linux.go for the optimized version.
 func newSocket(c net.Conn) net.Conn { return c }

@@ -8,21 +8,21 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// variant says how listeners are adapted on their way to a client.
+// variant says how listeners are adapted before they are sent to a client.
 type variant struct {
-	widened  bool // the listeners accept both address families (families.go)
-	extended bool // the listeners name their Extensions; otherwise these are inlined (extensions.go)
+	dualStack bool // the listeners accept both address families (families.go)
+	usesECDS  bool // the listeners refer to Extensions instead of inlining them (extensions.go)
 }
 
-// listener is what an item has in addition if it is a listener, in any form.
+// listener holds the additional state of an item that is a listener, in any of its forms.
 type listener struct {
 	chains int // as in resource.Resource
 
 	mu     sync.Mutex
-	frames map[variant]mem.BufferSlice // each is built once, for the first client that needs it
+	frames map[variant]mem.BufferSlice // each frame is built once, for the first client that needs it
 }
 
-// newListener returns nil if the resource is no listener.
+// newListener returns the listener state for a resource, or nil if the resource is not a listener.
 func newListener(r resource.Resource) *listener {
 	if resource.URLs[r.Type] != resource.URLs[resource.Listener] {
 		return nil
@@ -30,10 +30,10 @@ func newListener(r resource.Resource) *listener {
 	return &listener{chains: r.Chains, frames: map[variant]mem.BufferSlice{}}
 }
 
-// entry returns the frame of a resource for this client. The caller must not hold the fleet's lock.
+// entry returns the encoded resource to send to this client. The caller must not hold the fleet's lock.
 func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 	if it.hinted {
-		return s.nearby(it)
+		return s.prioritizedEntry(it)
 	}
 	if t == resource.Extension && it.name == resource.GlobalExtension {
 		return s.globalEntry(it)
@@ -45,30 +45,30 @@ func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.frames[s.variant] == nil {
-		l.frames[s.variant] = s.fleet.adapt(it, s.variant)
+		l.frames[s.variant] = s.fleet.buildVariant(it, s.variant)
 	}
 	return l.frames[s.variant]
 }
 
-// adapt returns the frame of a variant of a listener.
-func (f *fleet) adapt(it *item, v variant) mem.BufferSlice {
+// buildVariant returns the encoded entry for one variant of a listener.
+func (f *fleet) buildVariant(it *item, v variant) mem.BufferSlice {
 	message := it.message()
 	r := resource.Resource{Name: it.name, Version: it.version, Bytes: [][]byte{[]byte(message)}}
-	if v.extended {
-		r.Version = extendedVersion + r.Version
+	if v.usesECDS {
+		r.Version = ecdsVersionPrefix + r.Version
 	} else {
-		r.Bytes[0] = f.inline(r.Bytes[0])
+		r.Bytes[0] = f.inlineExtensions(r.Bytes[0])
 	}
-	if v.widened {
-		r.Version = widenedVersion + r.Version
-		if nested(message, listenerAddress, addressSocket, socketHost) == "0.0.0.0" {
-			r.Bytes = append(r.Bytes, bothFamilies)
+	if v.dualStack {
+		r.Version = dualStackVersionPrefix + r.Version
+		if nestedField(message, listenerAddressField, addressSocketField, socketHostField) == "0.0.0.0" {
+			r.Bytes = append(r.Bytes, dualStackPatch)
 		}
 	}
 	return frameEntry(resource.Listener, r)
 }
 
-// message returns the marshalled resource, without its frame.
+// message returns the marshalled resource, without the Resource and Any messages that wrap it.
 func (i *item) message() string {
-	return nested(string(i.entry.Materialize()), responseResources, resourceBody, anyValue)
+	return nestedField(string(i.entry.Materialize()), responseResources, resourceBodyField, anyValueField)
 }

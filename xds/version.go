@@ -10,14 +10,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// nodeBuild is the field user_agent_build_version of a Node.
-const nodeBuild = 8
+// nodeBuildField is the protobuf field number of Node.user_agent_build_version.
+const nodeBuildField = 8
 
-// versionOf returns the version of Envoy in a marshalled Node, "" = it has none. It skips the list of extensions,
-// which is most of a Node.
+// versionOf returns the Envoy version in a marshalled Node, or "" if there is none. It does not decode the list of
+// extensions, which makes up most of a Node.
 func versionOf(node string) (version string) {
 	_ = fields(node, func(n protowire.Number, build string) error {
-		if n != nodeBuild {
+		if n != nodeBuildField {
 			return nil
 		}
 		var v typev3.SemanticVersion
@@ -29,7 +29,8 @@ func versionOf(node string) (version string) {
 	return version
 }
 
-// explained returns the message of a rejection. It begins with the proxy's version if that is the likely cause.
+// explained returns the message of a rejection. If the proxy's Envoy is too old, which is then the likely cause, it
+// prepends that fact.
 func (s *stream) explained(message string) string {
 	if err := resource.CheckEnvoy(s.envoy); err != nil {
 		return err.Error() + ": " + message

@@ -2,15 +2,16 @@
 
 package xds
 
-// A veto keeps the watermark of a stream from resting on a version that the client has rejected, once a newer version
-// has replaced it and the rejection is therefore not reported. That would count as proof that the client has accepted
-// it, and the rejected version would become the one to fall back on.
+// A veto keeps a stream's watermark (the index up to which the client has ACKed everything) from stopping at a version
+// that the client rejected. Once a newer version replaces the rejected version, the rejection is no longer reported. A
+// watermark at the rejected version would then imply that the client had accepted it, and make it the fallback version.
 type veto struct {
-	begun, ended int    // how many rejections the stream has had, and how many of them were over at the last look
-	until        uint64 // the watermark stays where it is until it can reach this index
+	begun, ended int    // the stream's total rejections, and how many had ended at the last check
+	untilIndex   uint64 // the watermark does not move until it can reach this index
 }
 
-// isVetoed reports whether the watermark must stay, although the client has answered everything up to an index.
+// isVetoed reports whether the watermark must not advance, although the client has answered everything up to the given
+// index.
 func (s *stream) isVetoed(answered uint64) bool {
 	ended := s.veto.begun
 	for t := range s.types {
@@ -18,8 +19,8 @@ func (s *stream) isVetoed(answered uint64) bool {
 	}
 	if ended != s.veto.ended {
 		s.fleet.mu.RLock()
-		s.veto.ended, s.veto.until = ended, s.fleet.index
+		s.veto.ended, s.veto.untilIndex = ended, s.fleet.index
 		s.fleet.mu.RUnlock()
 	}
-	return answered < s.veto.until
+	return answered < s.veto.untilIndex
 }

@@ -15,7 +15,7 @@ func Stream(file string, mode fs.FileMode, write func(io.Writer) error) error {
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", file, err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // fails after the rename
+	defer func() { _ = os.Remove(f.Name()) }() // After a successful rename, this fails harmlessly.
 	if err := write(f); err != nil {
 		_ = f.Close()
 		return err

@@ -1,8 +1,9 @@
-// Package contain keeps a panic from ending a replica. All replicas hold the same objects, so one that causes a panic
-// would end all of them together, and again at each start.
+// Package contain keeps a panic from crashing a replica. All replicas hold the same objects, so an object that causes a
+// panic would crash all replicas together, and again at each start.
 //
-// Work on one object runs under Call or Do, so that the other objects are not held up. Each background task runs under
-// Keep, which restarts it after a panic. A test of this package fails for a goroutine that has neither.
+// Work on one object runs under Call or Do, so that a panic does not block other objects. Each background task runs
+// under Keep, which restarts the task after a panic. A test in this package fails if a goroutine uses none of these
+// functions.
 //
 // Code that may panic must release its locks with defer.
 package contain
@@ -16,8 +17,8 @@ import (
 	"time"
 )
 
-// Call returns the error of f. If f panics, Call logs that with its stack, and returns an error. what says what f does,
-// such as "examining HTTPRoute shop/cart". A nil log is the default one.
+// Call calls f and returns its error. If f panics, Call logs the panic with its stack and returns an error. The
+// argument what describes the work, such as "examining HTTPRoute shop/cart". A nil log means slog.Default.
 func Call(log *slog.Logger, what string, f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -29,16 +30,16 @@ func Call(log *slog.Logger, what string, f func() error) (err error) {
 	return f()
 }
 
-// Do is like Call, for a function without an error. It reports whether f has returned.
+// Do is like Call for a function that returns no error. It reports whether f returned without a panic.
 func Do(log *slog.Logger, what string, f func()) bool {
 	return Call(log, what, func() error { f(); return nil }) == nil
 }
 
-// The pause before a task is started again doubles with each panic.
+// The pause before Keep restarts a task doubles with each panic, within these limits.
 const shortestPause, longestPause = time.Second, time.Minute
 
-// Keep runs a task until it returns, and starts it again after each panic, unless ctx has ended. The context of an
-// attempt ends with it, which stops the goroutines that it has left behind.
+// Keep runs task until it returns, and restarts it after each panic unless ctx is done. Each attempt has its own
+// context, which Keep cancels afterwards to stop the goroutines that the attempt left behind.
 func Keep(ctx context.Context, log *slog.Logger, what string, task func(context.Context)) {
 	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
 		attempt, end := context.WithCancel(ctx)

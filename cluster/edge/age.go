@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// Current returns the last time at which the copy is known to have had all that the group had, even before a restart.
-// It returns zero if that is unknown.
+// Current returns the last time at which the edge replica's copy was known to be up to date with the group. That time
+// survives a restart. Current returns the zero time if it is unknown.
 func (f *Follower) Current() time.Time {
 	if at := f.current.Load(); at != nil {
 		return *at
@@ -20,7 +20,7 @@ func (f *Follower) Current() time.Time {
 	return time.Time{}
 }
 
-// Trouble returns why the last connection to the group failed or ended, or nil if none has.
+// Trouble returns the error with which the last connection to the group failed or ended, or nil if there was no error.
 func (f *Follower) Trouble() error {
 	if err := f.trouble.Load(); err != nil {
 		return *err
@@ -28,7 +28,7 @@ func (f *Follower) Trouble() error {
 	return nil
 }
 
-// age returns how old the configuration is that this replica serves.
+// age returns the age of the configuration that this replica serves.
 func (f *Follower) age() time.Duration {
 	if f.Age != nil {
 		return f.Age()
@@ -36,8 +36,8 @@ func (f *Follower) age() time.Duration {
 	return time.Since(f.Current())
 }
 
-// markCurrent records that the copy has all that a feeding replica of some age has. It writes the file Stamp at most
-// twice per heartbeatInterval.
+// markCurrent records that the copy is up to date with the feeding replica, whose own state has the given age. It
+// writes the Stamp file at most twice per heartbeatInterval.
 func (f *Follower) markCurrent(age time.Duration) {
 	now := time.Now()
 	at := now.Add(-max(age, 0))

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// globals follows the records that belong to no member cluster, for one edge replica. That gets only the versions of
-// global policies which are in force in its cluster, and learns nothing about the others.
+// globals tracks, for one edge replica, the records that belong to no member cluster. The edge replica receives only
+// the versions of global policies that are in force in its own cluster, and learns nothing about other versions.
 type globals struct {
 	cluster  string
 	labels   map[string]string
@@ -24,7 +24,7 @@ func newGlobals(cluster string) *globals {
 		dirty: map[store.Key]bool{}}
 }
 
-// note takes the change of such a record.
+// note records a change to the rollout of a global policy, or to the labels of a cluster.
 func (g *globals) note(c store.Change) error {
 	switch {
 	case c.Key.Kind == record.KindGlobal:
@@ -45,11 +45,11 @@ func (g *globals) note(c store.Change) error {
 	return nil
 }
 
-// take returns what the noted changes mean for the edge replica.
+// take returns the changes to send to the edge replica, based on the calls of note since the last take.
 func (g *globals) take() (out []store.Change, _ error) {
 	defer clear(g.dirty)
 	for _, k := range slices.SortedFunc(maps.Keys(g.dirty), store.Key.Compare) {
-		c, err := g.narrow(k)
+		c, err := g.rolloutForEdge(k)
 		if err != nil {
 			return nil, err
 		}
@@ -64,8 +64,9 @@ func (g *globals) take() (out []store.Change, _ error) {
 	return out, nil
 }
 
-// narrow returns a rollout as the edge replica gets it, or a deletion if it has no effect in the cluster.
-func (g *globals) narrow(k store.Key) (store.Change, error) {
+// rolloutForEdge reduces a rollout to the part that applies to the edge replica's cluster. It returns a deletion if the
+// rollout has no effect there.
+func (g *globals) rolloutForEdge(k store.Key) (store.Change, error) {
 	c, exists := g.rollouts[k]
 	if !exists {
 		return store.Change{Key: k}, nil

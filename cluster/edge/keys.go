@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 )
 
-// When the keys of the group change, the feeding replica sends a notice about them, together with a new authority for
-// traffic between clusters. The edge replica answers with a report in each heartbeat. This package interprets neither.
+// When the group's keys change, the feeding replica sends a key notice, together with a new CA for traffic between
+// clusters. The edge replica answers with a key report in each heartbeat. Notices and reports are opaque to this
+// package.
 
-// KeyReports returns the last report of each edge replica that this replica feeds, by cluster and pod. It is nil for
-// those that have sent none yet.
+// KeyReports returns the last key report of each edge replica that this replica feeds, by cluster and pod. The report
+// is nil if the edge replica has not sent one yet.
 func (f *Feed) KeyReports() map[string]map[string]json.RawMessage {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -31,12 +32,11 @@ func (s *session) noteKeyReport(report []byte) {
 	}
 }
 
-// sendKeys sends the authority for traffic between clusters, and the notice about the keys, unless the edge replica has
-// them.
+// sendKeys sends the key notice and the CA for traffic between clusters, unless the edge replica already has them.
 func (s *session) sendKeys() error {
 	notice := []byte{}
 	if s.Keys != nil {
-		notice = s.Keys() // before the authority, which must not be older than the notice says
+		notice = s.Keys() // Read the notice first, because the CA must not be older than the notice says.
 	}
 	if s.keyNotice != nil && bytes.Equal(notice, s.keyNotice) {
 		return nil
@@ -49,7 +49,7 @@ func (s *session) sendKeys() error {
 	return s.send(feedMessage{Traffic: traffic, Keys: notice})
 }
 
-// takeKeys handles what sendKeys has sent.
+// takeKeys passes the CA and the key notice from sendKeys to the Follower's callbacks.
 func (f *Follower) takeKeys(m feedMessage) error {
 	if len(m.Traffic) == 0 {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Replica is an edge replica that is being fed.
+// Replica describes an edge replica that is connected to a Feed.
 type Replica struct {
 	Cluster, Pod string
 	Level        int // highest format level that it supports
@@ -28,9 +28,9 @@ func (f *Feed) Replicas() []Replica {
 	return out
 }
 
-// readable returns a change as the edge replica may get it. A record that needs a higher level than the edge replica
-// supports becomes a deletion: the edge replica would serve it without the fields that it does not know, or keep an
-// earlier version that lacks them.
+// readable returns c in a form that is safe to send to the edge replica. If the record needs a higher format level than
+// the edge replica supports, readable returns a deletion. Otherwise the edge replica would serve the record without its
+// unknown fields, or keep an earlier version that lacks those fields.
 func (s *session) readable(c store.Change) store.Change {
 	needs := (*store.Record).Needs
 	if s.needs != nil {
@@ -44,8 +44,9 @@ func (s *session) readable(c store.Change) store.Change {
 	return store.Change{Index: c.Index, Key: c.Key}
 }
 
-// sharedLevel returns the level that both the group and the edge replica have, by which the latter compiles the
-// endpoints of its cluster. It is 0 below the first level at which that matters.
+// sharedLevel returns the highest format level that both the group and the edge replica support. The edge replica
+// compiles its cluster's endpoints at that level. The result is 0 below format.Overflowing, the first level that
+// affects endpoints.
 func (s *session) sharedLevel() int {
 	if level := min(s.Store.Level(), s.level); level >= format.Overflowing {
 		return level

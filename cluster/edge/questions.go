@@ -8,34 +8,34 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The group reads the counters of Envoys by asking their agents. An edge replica relays such questions to the agents
-// that it serves. This package interprets neither questions nor answers.
+// The group reads Envoy counters by sending a query, called a question, to the agent beside each Envoy. An edge replica
+// relays questions to the agents that it serves. Questions and answers are opaque to this package.
 
 const (
-	// maxQuestions is how many questions may wait to be sent to an edge replica. Further ones get no answers.
+	// maxQuestions is the length of the queue of questions for one edge replica. Questions that do not fit are dropped.
 	maxQuestions = 1024
-	// relayTimeout is how long an edge replica waits for its agents. The group waits for a second.
+	// relayTimeout is how long an edge replica waits for its agents. It is below the one second that the group waits.
 	relayTimeout = 750 * time.Millisecond
 )
 
-// question is for the agents of one fleet.
+// question is a query for the agents of one fleet.
 type question struct {
 	ID    uint64
 	Fleet string
 	Body  []byte
 }
 
-// replies has the answers of the agents at one edge replica.
+// replies holds the answers to one question from the agents that one edge replica serves.
 type replies struct {
-	ID     uint64 // of the question
+	ID     uint64 // ID of the question
 	Bodies [][]byte
 }
 
-// AskAgents is like xds.Server.AskAgents, for the agents at the edge replicas that this replica feeds. Only those of
-// the fleet's own cluster are asked.
+// AskAgents is like xds.Server.AskAgents for the agents behind the edge replicas that this replica feeds. It asks only
+// the edge replicas in the fleet's own cluster.
 func (f *Feed) AskAgents(ctx context.Context, fleet string, body []byte) (out [][]byte) {
 	answers := make(chan [][]byte, maxFollowers)
-	id, asked := f.enqueue(fleet, body, answers)
+	id, asked := f.enqueueQuestion(fleet, body, answers)
 	defer func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -54,8 +54,8 @@ func (f *Feed) AskAgents(ctx context.Context, fleet string, body []byte) (out []
 	return out
 }
 
-// enqueue gives a question to the sessions that can answer it, and returns them with its ID.
-func (f *Feed) enqueue(fleet string, body []byte, answers chan<- [][]byte) (id uint64, asked []*session) {
+// enqueueQuestion queues a question on each session that can answer it. It returns the question's ID and the sessions.
+func (f *Feed) enqueueQuestion(fleet string, body []byte, answers chan<- [][]byte) (id uint64, asked []*session) {
 	cluster, _, _ := record.SplitName(fleet)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,7 +73,7 @@ func (f *Feed) enqueue(fleet string, body []byte, answers chan<- [][]byte) (id u
 	return f.asked, asked
 }
 
-// noteReplies delivers the first replies to a question that this edge replica was asked, and ignores all others.
+// noteReplies passes r to the caller that waits for it. It ignores duplicate and unsolicited replies.
 func (s *session) noteReplies(r *replies) {
 	if r == nil {
 		return
@@ -82,11 +82,11 @@ func (s *session) noteReplies(r *replies) {
 	defer s.mu.Unlock()
 	if asker, ok := s.askers[r.ID]; ok {
 		delete(s.askers, r.ID)
-		asker <- r.Bodies // it has room for all sessions of a cluster
+		asker <- r.Bodies // The channel has room for a reply from every session of the cluster.
 	}
 }
 
-// relay asks the agents, and sends their answers to the group.
+// relay passes a question to the agents, and sends their answers to the group.
 func (f *Follower) relay(ctx context.Context, l *link, q question) {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
@@ -94,5 +94,5 @@ func (f *Follower) relay(ctx context.Context, l *link, q question) {
 	if f.AskAgents != nil {
 		out.Bodies = f.AskAgents(ctx, q.Fleet, q.Body)
 	}
-	_ = l.send(followerMessage{Replies: &out}) // The reader notices a broken link.
+	_ = l.send(followerMessage{Replies: &out}) // The goroutine that reads the link detects a failure.
 }

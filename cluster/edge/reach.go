@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// AwaitGroup waits until a replica of the group accepts a connection of this edge replica, or ctx ends. Unlike Run, it
-// reads no record.
+// AwaitGroup waits until a replica of the group accepts a connection from this edge replica, or ctx is done. Unlike
+// Run, it reads no records.
 func (f *Follower) AwaitGroup(ctx context.Context) error {
 	for {
-		addresses, _ := resolve(ctx, f.Address) // Run reports why the group is away
+		addresses, _ := resolve(ctx, f.Address) // Run reports why the group is unreachable.
 		for _, address := range addresses {
 			if l, err := f.connectTo(ctx, address); err == nil {
 				_ = l.conn.Close()

@@ -15,26 +15,30 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// CopyPath is where an edge replica describes its copy to the other edge replicas of its cluster.
+// CopyPath is the URL path at which an edge replica describes its copy of the records to the other edge replicas in its
+// cluster.
 const CopyPath = "/v1/edge/copy"
 
-// Copy describes the copy of an edge replica. It holds nothing confidential, so anyone may ask for it.
+// Copy describes an edge replica's copy of the records. It holds nothing confidential, so it is served without
+// authentication.
 type Copy struct {
 	Group string `json:"group"`
 	Index uint64 `json:"index"`
-	Fed   bool   `json:"fed"` // the edge replica is current
+	Fed   bool   `json:"fed"` // the copy is up to date
 }
 
-// currentAge is the age below which an edge replica is worth moving to. It is well below the age at which one sends
-// its proxies away, so that replicas which fall behind together keep them.
-const currentAge = 3 * time.Second
+// maxCurrentAge is the age below which an edge replica counts as current, so that moving proxies to it is worthwhile.
+// It is well below the age at which a replica sends its proxies away, so replicas that fall behind together keep their
+// proxies.
+const maxCurrentAge = 3 * time.Second
 
-// Stale returns why this replica is no better than another one that is behind, or nil if it is current.
+// Stale returns nil if this edge replica is current. Otherwise it returns the reason why proxies would gain nothing by
+// moving here from another replica that is behind.
 func (f *Follower) Stale() error {
 	switch {
 	case !f.Connected():
 		return fmt.Errorf("this edge replica gets no changes: %w", ErrAway)
-	case f.age() >= currentAge:
+	case f.age() >= maxCurrentAge:
 		return errors.New("this edge replica is not known to serve the newest changes")
 	}
 	return nil
@@ -45,14 +49,16 @@ func (f *Follower) ServeCopy(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(Copy{Group: f.Store.ClusterID(), Index: f.Store.Applied(), Fed: f.Stale() == nil})
 }
 
-// Siblings asks the edge replicas of a cluster, including this one, about their copies.
+// Siblings polls all edge replicas of a cluster, including this one, for the state of their copies.
 type Siblings struct {
-	Address string // host:port at which they issue certificates, with a name for all of them; "" = there are none
+	// Address is the host:port at which the edge replicas issue certificates. The host resolves to all of them. An
+	// empty Address means that there are no edge replicas.
+	Address string
 	TLS     func() (*tls.Config, error)
 }
 
-// Poll returns the copies of those that answer before ctx ends. silent means that one may be running, but cannot be
-// reached.
+// Poll returns the Copy of each edge replica that answers before ctx is done. silent reports whether some edge replica
+// may be running but cannot be reached.
 func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	if s.Address == "" {
 		return nil, false
@@ -70,7 +76,7 @@ func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	for _, address := range addresses {
 		go func() {
 			var r reply
-			r.err = contain.Call(nil, "asking an edge replica", func() error { return s.ask(ctx, address, &r.Copy) })
+			r.err = contain.Call(nil, "asking an edge replica", func() error { return s.fetchCopy(ctx, address, &r.Copy) })
 			replies <- r
 		}()
 	}
@@ -86,7 +92,7 @@ func (s Siblings) Poll(ctx context.Context) (copies []Copy, silent bool) {
 	return copies, silent
 }
 
-func (s Siblings) ask(ctx context.Context, address string, into *Copy) error {
+func (s Siblings) fetchCopy(ctx context.Context, address string, into *Copy) error {
 	config, err := s.TLS()
 	if err != nil {
 		return err
@@ -100,10 +106,10 @@ func (s Siblings) ask(ctx context.Context, address string, into *Copy) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	return json.NewDecoder(io.LimitReader(resp.Body, 1<<10)).Decode(into) // an earlier release answers with text
+	return json.NewDecoder(io.LimitReader(resp.Body, 1<<10)).Decode(into) // Earlier releases answer with plain text.
 }
 
-// resolve returns the addresses that host:port stands for.
+// resolve looks up the host of a host:port address, and returns one ip:port for each result.
 func resolve(ctx context.Context, address string) ([]string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

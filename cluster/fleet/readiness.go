@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// healthy reports whether all pods of a workload are up to date and available, according to its last status.
-func healthy(workload Object) bool {
+// isHealthy reports whether all pods of a workload are up to date and available, according to its last status.
+func isHealthy(workload Object) bool {
 	status := at(workload, "status")
 	if workload.Kind() == v1alpha1.KindDaemonSet {
 		want := number(status["desiredNumberScheduled"])
@@ -20,18 +20,18 @@ func healthy(workload Object) bool {
 		number(status["availableReplicas"]) >= updated
 }
 
-// rolledOut reports whether a workload is healthy with its present spec.
-func rolledOut(workload Object) bool {
+// isRolledOut reports whether a workload is healthy and its status reflects its current spec.
+func isRolledOut(workload Object) bool {
 	return number(at(workload, "status")["observedGeneration"]) >= number(workload.metadata()["generation"]) &&
-		healthy(workload)
+		isHealthy(workload)
 }
 
-// startTimeout is how long a pod may take to become ready before a rollout is reported as stopped. The rollout waits
-// for the pod in either case.
+// startTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout keeps
+// waiting for the pod after the timeout.
 const startTimeout = 5 * time.Minute
 
-// failure returns why a workload does not become ready, or "" if its pods may just need more time.
-func failure(workload Object, have []Object, now time.Time) string {
+// workloadFailure returns why a workload does not become ready, or "" if its pods may just need more time.
+func workloadFailure(workload Object, have []Object, now time.Time) string {
 	image := imageOf(at(workload, "spec", "template"))
 	for _, o := range have {
 		if o.Kind() != kindPod || ready(o) || o.deleting() || imageOf(o) != image {

@@ -6,8 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/workqueue"
 )
 
-// Recheck has a fleet reconciled if its Gateway now asks for something else than at the last reconciliation. Most
-// changes of a Gateway's status, such as one more route or ListenerSet, do not concern the fleet. It does not block.
+// Recheck queues a fleet for reconciliation if its desired state has changed since the last reconciliation. Most
+// changes to a Gateway's status, such as an added route or ListenerSet, do not affect the fleet. Recheck does not
+// block.
 func (p *Provisioner) Recheck(namespace, name string) { p.rechecks.Add(namespace, name) }
 
 func (p *Provisioner) recheck(id workqueue.ID) {
@@ -17,8 +18,8 @@ func (p *Provisioner) recheck(id workqueue.ID) {
 	}
 }
 
-// decide calls Decide for a reconciliation. Meanwhile the fleet has no last decision, because the next one may be older
-// than what recheck sees.
+// decide calls Decide for a reconciliation, and stores the result for recheck. It deletes the stored decision first, so
+// that a concurrent recheck queues the fleet: the result of this call may be older than the result that recheck gets.
 func (p *Provisioner) decide(id workqueue.ID) (Gateway, Decision) {
 	p.decided.Delete(id)
 	g, decision := p.Decide(id[0], id[1])

@@ -10,30 +10,37 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// Release is what an installation, and not a user, determines in the pod template of a fleet. A fleet keeps its release
-// until it has its turn in a rollout. Meanwhile it is rendered with that release, so that users can still change it.
+// Release holds the settings in a fleet's pod template that come from the installation and not from a user. A fleet
+// keeps its release until a rollout reaches it. Until then, the fleet is rendered with its old release, so that users'
+// changes still take effect.
 type Release struct {
-	Image    string `json:"image,omitempty"`    // "" = an EnvoyFleet sets the image
-	Revision int    `json:"revision,omitempty"` // the number of revisions that the template has
-	// PullSecrets are those of the installation, separated by spaces: a Release must be comparable.
+	Image    string `json:"image,omitempty"`    // empty if an EnvoyFleet sets the image
+	Revision int    `json:"revision,omitempty"` // how many entries of revisions apply to the template
+	// PullSecrets lists the installation's image pull Secrets, separated by spaces. It is not a slice, because a
+	// Release must be comparable.
 	PullSecrets string `json:"pullSecrets,omitempty"`
 }
 
-// revisions are the changes of the pod template since the function template was released, oldest first. A change of
-// that function itself would replace the Envoys of all clusters at once. So append each change here, and remove none.
+// revisions lists the changes to the pod template since the function template was first released, oldest first. Editing
+// that function would replace the Envoys of all clusters at once. Append each change here instead, and never remove an
+// entry.
 //
-// A revision must not add a flag to `proxy run`, because an EnvoyFleet may set an older image, which exits if it gets
-// an unknown flag. It passes new settings in environment variables instead.
-var revisions = []func(*corev1.PodTemplateSpec, Gateway){suitPlatforms, tellLocation, nameMetricsPort}
+// A revision must not add a flag to `proxy run`, because an EnvoyFleet may set an older image, which exits on an
+// unknown flag. Pass new settings in environment variables instead.
+var revisions = []func(*corev1.PodTemplateSpec, Gateway){adaptToPlatforms, addLocationEnv, nameMetricsPort}
 
-// annotationRollout holds the mark of a workload, as JSON. It is not in the pod template, so it replaces no pod.
+// annotationRollout is the workload annotation that holds the fleet's rollout state (a mark) as JSON. It is not in the
+// pod template, so changing it does not restart pods.
 const annotationRollout = "fleetgate.io/rollout"
 
-// mark is the state of a fleet in a rollout. It is stored only in the fleet's workload, where each writer finds it.
+// mark is the rollout state of one fleet. It is stored only on the fleet's workload, so any replica that becomes the
+// cluster's writer can read it.
 type mark struct {
 	Release
-	Previous Release `json:"previous,omitzero"` // the fleet may return to this release without waiting for its turn
-	Awaited  bool    `json:"awaited,omitempty"` // the fleet was healthy before it got Release, and has not been since
+	// Previous is the release to which the fleet may roll back without waiting for its turn.
+	Previous Release `json:"previous,omitzero"`
+	// Awaited means that the fleet was healthy before it got Release, and has not become healthy again.
+	Awaited bool `json:"awaited,omitempty"`
 }
 
 // target returns the release that the fleet of a Gateway has at the end of a rollout.
@@ -45,7 +52,7 @@ func (in Install) target(g Gateway) Release {
 	return r
 }
 
-// CheckPullSecrets returns an error if names cannot be the PullSecrets of an installation.
+// CheckPullSecrets returns an error if one of the names is not a valid Secret name.
 func CheckPullSecrets(names []string) error {
 	for _, name := range names {
 		if err := v1alpha1.CheckSecretName(name); err != nil {
@@ -55,8 +62,9 @@ func CheckPullSecrets(names []string) error {
 	return nil
 }
 
-// markOf returns the mark of a workload. A workload without one was made before there were revisions. An
-// annotation that the pod template has too came from spec.infrastructure at that time, and is not trusted.
+// markOf returns the rollout state in a workload's annotation. A workload without the annotation predates revisions. If
+// the pod template also has the annotation, an earlier release copied it from spec.infrastructure, so markOf does not
+// trust it.
 func markOf(workload Object) (m mark) {
 	pod := Object(at(workload, "spec", "template"))
 	if pod.annotation(annotationRollout) != "" ||
@@ -66,27 +74,27 @@ func markOf(workload Object) (m mark) {
 	return m
 }
 
-// proven returns the last release with which the fleet was ready.
-func (m mark) proven() Release {
+// lastReadyRelease returns the last release with which the fleet was ready.
+func (m mark) lastReadyRelease() Release {
 	if m.Awaited {
 		return m.Previous
 	}
 	return m.Release
 }
 
-// next returns the mark of a fleet after it had its turn.
-func (m mark) next(target Release, workload Object) mark {
+// afterUpdate returns the mark that a fleet has after the rollout updates it to target.
+func (m mark) afterUpdate(target Release, workload Object) mark {
 	switch target {
 	case m.Release:
 		return m
-	case m.Previous: // without Previous, so that another attempt waits for its turn again
+	case m.Previous: // A rollback clears Previous, so that the next update waits for its turn again.
 		return mark{Release: target}
 	}
-	return mark{Release: target, Previous: m.proven(), Awaited: m.Awaited || healthy(workload)}
+	return mark{Release: target, Previous: m.lastReadyRelease(), Awaited: m.Awaited || isHealthy(workload)}
 }
 
-// workloadOf returns the workload of a fleet, or nil if it has none. While the kind or the class of a fleet changes, it
-// has two: workloadOf then prefers the one that stays.
+// workloadOf returns the workload of a fleet, or nil if it has none. A fleet has two workloads while its kind or its
+// GatewayClass changes. In that case, workloadOf prefers the new workload.
 func workloadOf(g Gateway, have []Object) Object {
 	all := slices.DeleteFunc(slices.Clone(have), func(o Object) bool { return !o.isWorkload() || o.deleting() })
 	if len(all) == 0 {

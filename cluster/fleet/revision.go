@@ -12,45 +12,48 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// Defaults behind a load balancer, whose health checks need tens of seconds to notice a change.
+// Defaults for a fleet behind a load balancer, whose health checks take tens of seconds to notice a change.
 const (
-	balancedDelay    = 30 * time.Second
-	balancedMinReady = int32(10)
+	loadBalancerDelay    = 30 * time.Second
+	loadBalancerMinReady = int32(10)
 )
 
-// suitPlatforms is the first revision.
-func suitPlatforms(pod *corev1.PodTemplateSpec, g Gateway) {
-	// OpenShift admits only the IDs of the namespace's range, and fills them in. Elsewhere those of the image apply.
+// adaptToPlatforms is the first revision. It adapts the pods to OpenShift, to bare metal and to load balancers.
+func adaptToPlatforms(pod *corev1.PodTemplateSpec, g Gateway) {
+	// OpenShift accepts only user and group IDs from the namespace's range, and sets them itself. On other platforms,
+	// the image's IDs apply.
 	s := pod.Spec.SecurityContext
 	s.RunAsUser, s.RunAsGroup, s.FSGroup = nil, nil, nil
 	if value(g.Parameters.Placement, v1alpha1.Placement{}).TopologySpreadConstraints == nil {
-		avoidOwnNodes(pod)
+		spreadByAntiAffinity(pod)
 	}
-	if g.balanced() && value(g.Parameters.Drain, v1alpha1.Drain{}).Delay == nil {
+	if g.wantsLoadBalancer() && value(g.Parameters.Drain, v1alpha1.Drain{}).Delay == nil {
 		args := pod.Spec.Containers[0].Args
-		args[slices.Index(args, delayFlag(defaultDelay))] = delayFlag(balancedDelay)
-		*pod.Spec.TerminationGracePeriodSeconds += int64((balancedDelay - defaultDelay) / time.Second)
+		args[slices.Index(args, delayFlag(defaultDelay))] = delayFlag(loadBalancerDelay)
+		*pod.Spec.TerminationGracePeriodSeconds += int64((loadBalancerDelay - defaultDelay) / time.Second)
 	}
 }
 
-// tellLocation is the second revision: proxies learn where they run, for the trafficDistribution of Services. Since
-// version 1.35, Kubernetes copies the zone's label from the node to the pod. Without the label, the variable is empty.
-func tellLocation(pod *corev1.PodTemplateSpec, _ Gateway) {
+// addLocationEnv is the second revision. It tells each proxy its node and zone, which the trafficDistribution of
+// Services needs. Since version 1.35, Kubernetes copies the zone label from the node to the pod. Without the label,
+// POD_ZONE is empty.
+func addLocationEnv(pod *corev1.PodTemplateSpec, _ Gateway) {
 	c := &pod.Spec.Containers[0]
 	c.Env = append(c.Env, fieldEnv("NODE_NAME", "spec.nodeName"),
 		fieldEnv("POD_ZONE", "metadata.labels['"+corev1.LabelTopologyZone+"']"))
 }
 
-// nameMetricsPort is the third revision: a PodMonitor selects a port by its name.
+// nameMetricsPort is the third revision. It names the metrics port, because a PodMonitor selects ports by name.
 func nameMetricsPort(pod *corev1.PodTemplateSpec, _ Gateway) {
 	c := &pod.Spec.Containers[0]
 	c.Ports = append(c.Ports, corev1.ContainerPort{Name: "metrics", ContainerPort: HealthPort,
 		Protocol: corev1.ProtocolTCP})
 }
 
-// avoidOwnNodes spreads pods over nodes by anti-affinity instead of a spread constraint. The scheduler ignores all
-// soft constraints on a node that lacks the label of one, and nodes on bare metal often have no zone.
-func avoidOwnNodes(pod *corev1.PodTemplateSpec) {
+// spreadByAntiAffinity spreads pods over nodes with anti-affinity instead of a topology spread constraint. If a node
+// lacks the topology label of one soft constraint, the scheduler ignores all soft constraints for that node. Bare-metal
+// nodes often have no zone label.
+func spreadByAntiAffinity(pod *corev1.PodTemplateSpec) {
 	pod.Spec.TopologySpreadConstraints = slices.DeleteFunc(pod.Spec.TopologySpreadConstraints,
 		func(c corev1.TopologySpreadConstraint) bool { return c.TopologyKey == corev1.LabelHostname })
 	pod.Spec.Affinity = cmp.Or(pod.Spec.Affinity.DeepCopy(), &corev1.Affinity{})
@@ -63,16 +66,16 @@ func avoidOwnNodes(pod *corev1.PodTemplateSpec) {
 	pod.Spec.Affinity.PodAntiAffinity = anti
 }
 
-// balanced reports whether the parameters ask for a load balancer. It ignores spec.addresses, whose changes must
-// replace no pod.
-func (g Gateway) balanced() bool {
+// wantsLoadBalancer reports whether the parameters ask for a Service of type LoadBalancer. It ignores spec.addresses,
+// because a change of the addresses must not restart pods.
+func (g Gateway) wantsLoadBalancer() bool {
 	return value(g.service().Type, corev1.ServiceTypeLoadBalancer) == corev1.ServiceTypeLoadBalancer
 }
 
 // minReady returns the minReadySeconds of a fleet's workload.
 func (r Release) minReady(g Gateway) int32 {
-	if g.balanced() && r.Revision > 0 {
-		return value(g.Parameters.MinReadySeconds, balancedMinReady)
+	if g.wantsLoadBalancer() && r.Revision > 0 {
+		return value(g.Parameters.MinReadySeconds, loadBalancerMinReady)
 	}
 	return value(g.Parameters.MinReadySeconds, 0)
 }

@@ -8,32 +8,32 @@ import (
 	"slices"
 )
 
-// A rollout gives the fleets the release of the installation, one fleet at a time, and one cluster after the other. It
-// has no state of its own: PlanRollout derives each step from what the workloads show.
+// A rollout updates the fleets to the installation's release, one fleet at a time and one cluster after another. It
+// stores no state of its own: PlanRollout derives each step from the workloads.
 
-// Rollout is the provisioner's interface to the rollout over all clusters.
+// Rollout is the provisioner's interface to the rollout across all clusters.
 type Rollout interface {
-	// Replan surveys all clusters and grants them their turns before it returns.
+	// Replan reads the rollout state of all clusters, and gives each cluster its Turn before it returns.
 	Replan()
-	// Wake reports that a fleet is not through the rollout. It does not block.
+	// Wake reports that a fleet has not finished the rollout. It does not block.
 	Wake()
 }
 
-// Turn is what a rollout allows in one cluster.
+// Turn lists the updates that a rollout currently allows in one cluster.
 type Turn struct {
-	Fleets map[[2]string]bool // the Gateways whose fleets may get the release of the installation
-	Start  Release            // release for new fleets; zero = the installation's
+	Fleets map[[2]string]bool // the Gateways whose fleets may be updated to the installation's release
+	Start  Release            // the release for new fleets; zero means the installation's release
 }
 
 // Phase is the state of a rollout in one cluster.
 type Phase string
 
-// Phases. A cluster without one has nothing left to do.
+// Phases of a rollout. A cluster that has finished the rollout has the empty Phase.
 const (
 	Rolling Phase = "Rolling" // a fleet is being updated
 	Stopped Phase = "Stopped" // the updated fleet does not become ready, or an Envoy with the new image has crashed
-	Waiting Phase = "Waiting" // the cluster is next, but waits for the replicas or for an unknown cluster
-	Queued  Phase = "Queued"  // another cluster has its turn
+	Waiting Phase = "Waiting" // the cluster is next, but waits for the replicas or for an unreadable cluster
+	Queued  Phase = "Queued"  // another cluster is being updated first
 	Paused  Phase = "Paused"
 )
 
@@ -41,52 +41,54 @@ const (
 type Step struct {
 	Turn
 	Phase   Phase
-	Pending int     // the number of fleets that are not through the rollout
+	Pending int     // the number of fleets that have not finished the rollout
 	Fleet   Pending // the fleet that is Rolling or Stopped
-	For     string  // the cluster for which this one is Waiting or Queued; "" = the replicas
+	For     string  // the cluster that a Waiting or Queued cluster waits for; empty if it waits for the replicas
 }
 
-// CheckOrder returns an error if an entry of an order is neither the name of a cluster nor a glob.
+// CheckOrder returns an error if an entry of a rollout order is neither a cluster name nor a glob.
 func CheckOrder(order []string) error {
 	for _, entry := range order {
-		if _, err := path.Match(entry, ""); err != nil || !validEntry.MatchString(entry) {
+		if _, err := path.Match(entry, ""); err != nil || !validOrderEntry.MatchString(entry) {
 			return fmt.Errorf("%q is neither the name of a member cluster nor a pattern such as prod-*", entry)
 		}
 	}
 	return nil
 }
 
-var validEntry = regexp.MustCompile(`^[^\s,]+$`)
+var validOrderEntry = regexp.MustCompile(`^[^\s,]+$`)
 
-// rank returns the place of a cluster in an order: that of its name, else that of the first glob that matches it, else
-// the end.
-func rank(order []string, cluster string) int {
+// clusterRank returns the position of a cluster in a rollout order. An entry with the cluster's name takes precedence
+// over the first matching glob. A cluster that matches no entry comes last.
+func clusterRank(order []string, cluster string) int {
 	if i := slices.Index(order, cluster); i >= 0 {
 		return i
 	}
 	for i, glob := range order {
-		if ok, _ := path.Match(glob, cluster); ok { // CheckOrder has found the errors
+		if ok, _ := path.Match(glob, cluster); ok { // CheckOrder has rejected invalid globs.
 			return i
 		}
 	}
 	return len(order)
 }
 
-// CompareTurns orders two clusters by their turns in a rollout.
+// CompareTurns compares two clusters by their position in the rollout order, and then by name.
 func CompareTurns(order []string, a, b string) int {
-	return cmp.Or(cmp.Compare(rank(order, a), rank(order, b)), cmp.Compare(a, b))
+	return cmp.Or(cmp.Compare(clusterRank(order, a), clusterRank(order, b)), cmp.Compare(a, b))
 }
 
-// PlanRollout returns the next step for each cluster, by name. While the replicas differ, fleets only go back.
+// PlanRollout returns the next step for each cluster, keyed by cluster name. If replicasDiffer is set, fleets may roll
+// back, but no fleet is updated.
 func PlanRollout(clusters []Survey, order []string, replicasDiffer bool) map[string]Step {
 	clusters = slices.SortedFunc(slices.Values(clusters), func(a, b Survey) int {
 		return CompareTurns(order, a.Cluster, b.Cluster)
 	})
-	addCrashed(clusters)
-	head, fleet, unknown := headOf(clusters)
+	requeueCrashed(clusters)
+	head, fleet, unknown := nextFleet(clusters)
 	steps := map[string]Step{}
 	for _, c := range clusters {
-		s := Step{Turn: Turn{Fleets: map[[2]string]bool{}, Start: startIn(c, clusters)}, Pending: len(c.Pending)}
+		s := Step{Turn: Turn{Fleets: map[[2]string]bool{}, Start: releaseForNewFleets(c, clusters)},
+			Pending: len(c.Pending)}
 		for _, f := range c.Pending {
 			if f.Back && !c.Paused {
 				s.Fleets[f.Gateway] = true
@@ -116,9 +118,9 @@ func PlanRollout(clusters []Survey, order []string, replicasDiffer bool) map[str
 	return steps
 }
 
-// addCrashed makes the fleets whose Envoys have crashed pending again, if their image would reach further fleets. Envoy
-// is restarted inside its container, so such a fleet may have been ready long ago.
-func addCrashed(clusters []Survey) {
+// requeueCrashed adds the fleets whose Envoy has crashed to the pending fleets, if the rollout would otherwise spread
+// their image to more fleets. Envoy restarts inside its container, so a crashed fleet may have become ready long ago.
+func requeueCrashed(clusters []Survey) {
 	if !slices.ContainsFunc(clusters, func(c Survey) bool {
 		return !c.Paused && slices.ContainsFunc(c.Pending, func(f Pending) bool { return f.Outdated && !f.Back })
 	}) {
@@ -132,13 +134,13 @@ func addCrashed(clusters []Survey) {
 	}
 }
 
-// headOf returns the fleet whose turn it is, and its cluster. A fleet that is awaited keeps the turn, wherever it is in
-// the order, unless another has crashed. unknown is a cluster that cannot be read, and may have to come first; "" =
-// there is none.
-func headOf(ordered []Survey) (cluster string, head Pending, unknown string) {
+// nextFleet returns the fleet that the rollout works on next, and its cluster. A crashed fleet comes first. Next comes
+// a fleet that is Awaited, regardless of the cluster order. unknown names an unreadable cluster that may have to go
+// first, and is empty if there is none.
+func nextFleet(ordered []Survey) (cluster string, head Pending, unknown string) {
 	for _, c := range ordered {
 		if !c.Paused && slices.ContainsFunc(c.Pending, func(f Pending) bool { return f.Crashed }) {
-			return c.Cluster, slices.MinFunc(c.Pending, byUrgency), ""
+			return c.Cluster, slices.MinFunc(c.Pending, compareUrgency), ""
 		}
 	}
 	for _, c := range ordered {
@@ -151,7 +153,7 @@ func headOf(ordered []Survey) (cluster string, head Pending, unknown string) {
 		if len(c.Pending) == 0 {
 			continue
 		}
-		first := slices.MinFunc(c.Pending, byUrgency)
+		first := slices.MinFunc(c.Pending, compareUrgency)
 		if first.Awaited {
 			if c.Unknown {
 				return c.Cluster, first, c.Cluster
@@ -165,9 +167,9 @@ func headOf(ordered []Survey) (cluster string, head Pending, unknown string) {
 	return cluster, head, unknown
 }
 
-// byUrgency orders the fleets of a cluster. Healthy ones come before the others, because only they can show whether a
-// release works.
-func byUrgency(a, b Pending) int {
+// compareUrgency orders the pending fleets of a cluster: crashed, awaited, healthy, and then unhealthy. Healthy fleets
+// precede unhealthy fleets, because only a healthy fleet can show whether a release works.
+func compareUrgency(a, b Pending) int {
 	urgency := func(f Pending) int {
 		switch {
 		case f.Crashed:
@@ -182,9 +184,10 @@ func byUrgency(a, b Pending) int {
 	return cmp.Or(cmp.Compare(urgency(a), urgency(b)), slices.Compare(a.Gateway[:], b.Gateway[:]))
 }
 
-// startIn returns the release of new fleets in a cluster. Until the cluster is through the rollout, it is one that has
-// worked before: that of its own fleets or, if it has none, that of another cluster.
-func startIn(c Survey, all []Survey) Release {
+// releaseForNewFleets returns the release with which new fleets start in a cluster. Until the cluster has finished the
+// rollout, they get a release that is known to work. That release comes from the cluster's own fleets or, if it has no
+// fleets, from another cluster.
+func releaseForNewFleets(c Survey, all []Survey) Release {
 	pending := c.Pending
 	if len(pending) == 0 && !c.Proven {
 		for _, other := range all {

@@ -12,7 +12,8 @@ type RunningPod struct {
 	Since                         time.Time
 }
 
-// RunningPods returns the running pods of the cluster's fleets, sorted, except those that are being deleted.
+// RunningPods returns the running pods of the cluster's fleets, sorted by namespace and name. It omits terminating
+// pods.
 func (p *Provisioner) RunningPods() (out []RunningPod) {
 	view := p.view.Load()
 	if view == nil {
@@ -32,8 +33,8 @@ func (p *Provisioner) RunningPods() (out []RunningPod) {
 	return out
 }
 
-// StuckPods returns why pods do not start, for each fleet that has ready ones too. The status of such a Gateway does
-// not tell, because it is programmed.
+// StuckPods returns a message for each fleet that has both ready pods and pods that fail to start. The Gateway's status
+// does not show this problem, because the Gateway is Programmed.
 func (p *Provisioner) StuckPods() (out []string) {
 	view := p.view.Load()
 	if view == nil {
@@ -43,7 +44,7 @@ func (p *Provisioner) StuckPods() (out []string) {
 		if state := p.PublishedState(id[0], id[1]); state == nil || len(state.Proxies) == 0 {
 			continue
 		}
-		if why := podsTrouble((*view).Of(id[0], id[1])); why != "" {
+		if why := podsProblem((*view).Of(id[0], id[1])); why != "" {
 			out = append(out, "Gateway "+id[0]+"/"+id[1]+" is served, but not all its pods start: "+why)
 		}
 	}
@@ -51,8 +52,8 @@ func (p *Provisioner) StuckPods() (out []string) {
 	return out
 }
 
-// runningSince returns when a pod's container was first started. After a restart that is unknown, and the creation of
-// the pod stands for it.
+// runningSince returns when a pod's container first started. After a container restart, that time is unknown, and
+// runningSince returns the pod's creation time.
 func runningSince(pod Object) time.Time {
 	since := text(pod.metadata()["creationTimestamp"])
 	for _, c := range items(at(pod, "status")["containerStatuses"]) {
@@ -60,6 +61,6 @@ func runningSince(pod Object) time.Time {
 			since = cmp.Or(text(at(c, "state", "running")["startedAt"]), since)
 		}
 	}
-	t, _ := time.Parse(time.RFC3339, since) // the API server has checked it
+	t, _ := time.Parse(time.RFC3339, since) // The API server has validated the timestamp.
 	return t
 }

@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// Survey is how far the fleets of a member cluster are in a rollout.
+// Survey describes the progress of a rollout in one member cluster.
 type Survey struct {
 	Cluster string
 	Paused  bool
 	Unknown bool      // the cluster's fleets cannot be read at present
 	Proven  bool      // some fleet is ready with the installation's image
-	Pending []Pending // the fleets that are not through the rollout
-	// Crashed are the fleets that have a pod whose Envoy has crashed with the image of the installation.
+	Pending []Pending // the fleets that have not finished the rollout
+	// Crashed lists the fleets in which an Envoy has crashed while running the installation's image.
 	Crashed []Pending
 }
 
-// Pending is a fleet that is outdated, or awaited, or both.
+// Pending describes a fleet that has not finished the rollout: it is Outdated, Awaited, or both.
 type Pending struct {
 	Gateway  [2]string // namespace and name
 	Outdated bool      // the fleet's release differs from the installation's
-	Back     bool      // the installation's release is the fleet's previous release
-	Awaited  bool      // the fleet was healthy before its turn, and has not recovered yet
+	Back     bool      // the update is a rollback to the fleet's previous release
+	Awaited  bool      // the fleet was healthy before its update, and has not become healthy again
 	Healthy  bool
-	Crashed  bool    // Failure says how an Envoy has crashed
+	Crashed  bool    // an Envoy has crashed, and Failure describes the crash
 	Proven   Release // last release with which the fleet was ready
-	Failure  string  // why it does not become ready, or cannot be updated; "" = no reason is known
+	Failure  string  // why the fleet does not become ready or cannot be updated; empty if no reason is known
 }
 
-// Survey reads the state of the cluster's rollout from its workloads. It leaves out the fleets that the provisioner
-// does not change, such as those with invalid parameters.
+// Survey reads the progress of the cluster's rollout from its workloads. It omits the fleets that the provisioner does
+// not change, such as fleets with invalid parameters.
 func (p *Provisioner) Survey(now time.Time) (s Survey) {
 	view := p.view.Load()
 	if view == nil {
@@ -43,10 +43,10 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 		if decision != Run || workload == nil {
 			continue
 		}
-		m, target := p.present(g, workload), p.Install.target(g)
+		m, target := p.currentMark(g, workload), p.Install.target(g)
 		f := Pending{Gateway: id, Outdated: m.Release != target, Back: m.Release != target && m.Previous == target,
-			Awaited: m.Awaited, Healthy: healthy(workload), Proven: m.proven()}
-		if why := p.crash(id, m, have); why != "" && !f.Outdated {
+			Awaited: m.Awaited, Healthy: isHealthy(workload), Proven: m.lastReadyRelease()}
+		if why := p.crashReason(id, m, have); why != "" && !f.Outdated {
 			s.Crashed = append(s.Crashed, Pending{Gateway: id, Awaited: true, Crashed: true, Proven: m.Previous,
 				Failure: why})
 		}
@@ -55,30 +55,31 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 			continue
 		}
 		if !f.Outdated {
-			f.Failure = failure(workload, have, now)
+			f.Failure = workloadFailure(workload, have, now)
 		} else if err, failed := p.failed.Load(id); failed {
-			f.Failure = fmt.Sprint(err) // trouble with the old release does not prevent an update
+			f.Failure = fmt.Sprint(err) // Pod failures under the old release do not block an update.
 		}
 		s.Pending = append(s.Pending, f)
 	}
 	return s
 }
 
-// crash returns which pod of a fleet has crashed with the image of its mark, and how, or "" if none has. A crash counts
-// for as long as the pod exists. An image that an EnvoyFleet sets is no part of a rollout.
-func (p *Provisioner) crash(id [2]string, m mark, have []Object) (why string) {
+// crashReason describes a pod of the fleet whose Envoy has crashed with the image in m, or returns "" if there is none.
+// A crash counts for as long as the pod exists. An image that an EnvoyFleet sets is not part of a rollout, and is
+// ignored.
+func (p *Provisioner) crashReason(id [2]string, m mark, have []Object) (why string) {
 	for _, o := range have {
 		if p.LastCrash == nil || o.Kind() != kindPod || o.deleting() || m.Image == "" || imageOf(o) != m.Image {
 			continue
 		}
 		if how := p.LastCrash(id[0], id[1], o.uid()); how != "" {
-			why = max(why, "the Envoy of pod "+o.Name()+" "+how) // the same one each time
+			why = max(why, "the Envoy of pod "+o.Name()+" "+how) // max picks the same pod each time.
 		}
 	}
 	return why
 }
 
-// Grant replaces the cluster's turn, and queues the fleets that may now be updated.
+// Grant sets the updates that the rollout allows in this cluster, and queues the fleets that may now be updated.
 func (p *Provisioner) Grant(t Turn) {
 	p.turn.Store(&t)
 	for id := range t.Fleets {
@@ -86,32 +87,33 @@ func (p *Provisioner) Grant(t Turn) {
 	}
 }
 
-// present returns the mark that a fleet has unless it gets its turn. workload is nil for a new fleet.
-func (p *Provisioner) present(g Gateway, workload Object) mark {
+// currentMark returns the rollout state that a fleet keeps until the rollout updates it. workload is nil for a new
+// fleet.
+func (p *Provisioner) currentMark(g Gateway, workload Object) mark {
 	start := cmp.Or(p.turn.Load().Start, p.Install.target(Gateway{}))
 	start.Revision = min(start.Revision, len(revisions))
 	m := mark{Release: start}
 	if workload != nil {
 		m = markOf(workload)
-		m.Awaited = m.Awaited && !rolledOut(workload)
+		m.Awaited = m.Awaited && !isRolledOut(workload)
 	}
 	if g.Parameters.Image != nil {
 		m.Image = ""
-	} else if m.Image == "" { // its EnvoyFleet has just stopped setting one
+	} else if m.Image == "" { // The fleet's EnvoyFleet no longer sets an image.
 		m.Image = start.Image
 	}
 	return m
 }
 
-// mark returns the mark with which a fleet is rendered.
+// mark returns the rollout state with which to render a fleet. It has the new release if the fleet's turn has come.
 func (p *Provisioner) mark(g Gateway, have []Object) mark {
 	workload, target := workloadOf(g, have), p.Install.target(g)
 	if p.Rollout == nil {
 		return mark{Release: target}
 	}
-	m := p.present(g, workload)
+	m := p.currentMark(g, workload)
 	if p.turn.Load().Fleets[[2]string{g.Namespace, g.Name}] {
-		m = m.next(target, workload)
+		m = m.afterUpdate(target, workload)
 	}
 	if m.Release != target || m.Awaited {
 		p.Rollout.Wake()

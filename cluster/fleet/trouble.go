@@ -13,105 +13,106 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// reported begins each message that passes on what Kubernetes says about an object of a fleet.
-const reported = "Kubernetes reports for "
+// reportPrefix starts each message that quotes a Kubernetes condition or event about one of a fleet's objects.
+const reportPrefix = "Kubernetes reports for "
 
-// addTrouble adds to a state why the fleet's pods or load balancers do not come up. While the Gateway has no address,
-// the reason belongs to the addresses that were refused.
+// addTrouble records in r why the fleet's pods or load balancers do not come up. While the Gateway has no address, a
+// load balancer's problem goes into r.Refused instead of r.Problem.
 func (r *State) addTrouble(want, have []Object) {
 	pods := ""
 	if len(r.Proxies) == 0 {
-		pods = podsTrouble(have)
+		pods = podsProblem(have)
 	}
 	r.Problem = cmp.Or(r.Problem, pods)
 	for _, service := range mainServices(want, have) {
 		if at(service, "spec")["type"] != string(corev1.ServiceTypeLoadBalancer) {
 			continue
 		}
-		switch why := balancerTrouble(service, have); {
+		switch why := loadBalancerProblem(service, have); {
 		case len(r.Addresses) == 0 && why != "":
 			r.Refused = append(r.Refused, why)
 		case len(r.Addresses) > 0 && len(ingress(service)) == 0:
-			r.Problem = cmp.Or(r.Problem, why, reported+"Service "+service.Name()+": it has no address yet")
+			r.Problem = cmp.Or(r.Problem, why, reportPrefix+"Service "+service.Name()+": it has no address yet")
 		default:
 			r.Problem = cmp.Or(r.Problem, why)
 		}
 	}
 }
 
-// podsTrouble returns why a fleet has no ready pod, or "" if its pods may just need more time.
-func podsTrouble(have []Object) string {
+// podsProblem returns why a fleet has no ready pod, or "" if its pods may just need more time.
+func podsProblem(have []Object) string {
 	byName := func(a, b Object) int { return strings.Compare(a.id(), b.id()) }
 	for _, o := range slices.SortedFunc(slices.Values(have), byName) {
 		var cause map[string]any
 		switch {
 		case o.deleting():
 		case o.Kind() == v1alpha1.KindDeployment:
-			cause = condition(o, "ReplicaFailure", "True")
-		case o.Kind() == v1alpha1.KindDaemonSet: // it has no conditions
+			cause = findCondition(o, "ReplicaFailure", "True")
+		case o.Kind() == v1alpha1.KindDaemonSet: // A DaemonSet has no conditions.
 			if s := at(o, "status"); number(s["currentNumberScheduled"]) < number(s["desiredNumberScheduled"]) {
 				cause = lastEvent(o, have, func(e Object) bool { return e["reason"] == "FailedCreate" })
 			}
 		case o.Kind() == kindPod:
-			cause = podTrouble(o)
+			cause = podProblem(o)
 		}
 		if cause != nil {
-			return report(o, cause)
+			return formatReport(o, cause)
 		}
 	}
 	return ""
 }
 
-func podTrouble(pod Object) map[string]any {
+func podProblem(pod Object) map[string]any {
 	status := at(pod, "status")
 	for _, c := range slices.Concat(items(status["initContainerStatuses"]), items(status["containerStatuses"])) {
 		if waiting := at(c, "state", "waiting"); cannotStart(text(waiting["reason"])) {
 			return waiting
 		}
 	}
-	return condition(pod, "PodScheduled", "False")
+	return findCondition(pod, "PodScheduled", "False")
 }
 
-// cannotStart reports whether a container waits for another reason than an ordinary start.
+// cannotStart reports whether the reason of a waiting container indicates a failure rather than a normal start.
 func cannotStart(reason string) bool {
 	return reason != "" && reason != "ContainerCreating" && reason != "PodInitializing"
 }
 
-// syncReasons are the reasons of the events with which controllers end an attempt to update a load balancer. Other
-// warnings about a Service are followed by no event when their cause has gone.
-var syncReasons = []string{
+// loadBalancerSyncReasons are the event reasons with which controllers report the result of updating a load balancer.
+// For any other warning about a Service, no later event says that the cause is gone.
+var loadBalancerSyncReasons = []string{
 	"SyncLoadBalancerFailed", "EnsuredLoadBalancer", // k8s.io/cloud-provider
 	"FailedBuildModel", "FailedDeployModel", "SuccessfullyReconciled", // AWS Load Balancer Controller
 	"SyncExternalLoadBalancerFailed", "SyncLoadBalancerSuccessful", // GKE
 	"AllocationFailed", "IPAllocated", // MetalLB
 }
 
-// repairReasons are those of the warnings that an API server writes about a sound new Service when its own view lags.
-var repairReasons = []string{"ClusterIPNotAllocated", "PortNotAllocated"}
+// spuriousWarningReasons are the reasons of warnings that an API server emits about a valid new Service when its own
+// cache lags.
+var spuriousWarningReasons = []string{"ClusterIPNotAllocated", "PortNotAllocated"}
 
-// balancerTrouble returns why a Service has no load balancer, or one that is no longer updated; "" = no reason is
-// known.
-func balancerTrouble(service Object, have []Object) string {
+// loadBalancerProblem returns why a Service has no load balancer, or why its load balancer is no longer updated. It
+// returns "" if no reason is known.
+func loadBalancerProblem(service Object, have []Object) string {
 	pending := len(ingress(service)) == 0
 	last := lastEvent(service, have, func(e Object) bool {
 		reason := text(e["reason"])
-		return slices.Contains(syncReasons, reason) ||
-			pending && e["type"] == corev1.EventTypeWarning && !slices.Contains(repairReasons, reason)
+		return slices.Contains(loadBalancerSyncReasons, reason) ||
+			pending && e["type"] == corev1.EventTypeWarning && !slices.Contains(spuriousWarningReasons, reason)
 	})
 	if last["type"] == corev1.EventTypeWarning {
-		return report(service, last)
+		return formatReport(service, last)
 	}
 	for _, c := range items(at(service, "status")["conditions"]) {
 		if negative := c["type"] == corev1.LoadBalancerPortsError; negative && c["status"] == "True" ||
 			!negative && pending && c["status"] == "False" {
-			return report(service, c)
+			return formatReport(service, c)
 		}
 	}
 	return ""
 }
 
-// condition returns the condition of an object that has a type and a status, or nil.
-func condition(o Object, kind, status string) map[string]any {
+// findCondition returns the condition of o with the given type and status, or nil.
+func findCondition(o Object, kind, status string) map[string]any {
 	for _, c := range items(at(o, "status")["conditions"]) {
 		if c["type"] == kind && c["status"] == status {
 			return c
@@ -120,7 +121,7 @@ func condition(o Object, kind, status string) map[string]any {
 	return nil
 }
 
-// lastEvent returns the newest event about an object among those that count, or nil.
+// lastEvent returns the newest event about an object for which counts returns true, or nil.
 func lastEvent(about Object, have []Object, counts func(Object) bool) (last Object) {
 	for _, e := range have {
 		of := at(e, "involvedObject")
@@ -132,8 +133,8 @@ func lastEvent(about Object, have []Object, counts func(Object) bool) (last Obje
 	return last
 }
 
-// compareEvents orders events by when they last happened. Most count whole seconds, so the order of writing breaks
-// ties.
+// compareEvents orders events by when they last occurred. Most timestamps have a resolution of one second, so the
+// resourceVersion breaks ties.
 func compareEvents(a, b Object) int {
 	happened := func(e Object) time.Time {
 		t, _ := time.Parse(time.RFC3339, cmp.Or(text(at(e, "series")["lastObservedTime"]), text(e["lastTimestamp"]),
@@ -144,13 +145,13 @@ func compareEvents(a, b Object) int {
 	return cmp.Or(happened(a).Compare(happened(b)), cmp.Compare(written(a), written(b)))
 }
 
-// maxReport is the number of characters of a report, which the group stores.
-const maxReport = 1000
+// maxReportLength limits the characters that formatReport quotes, because the group stores the result.
+const maxReportLength = 1000
 
-// report returns the reason and the message of a condition, an event or a container's state as one printable line.
-func report(about Object, cause map[string]any) string {
+// formatReport returns the reason and message of a condition, an event or a container state as one printable line.
+func formatReport(about Object, cause map[string]any) string {
 	words := strings.FieldsFunc(text(cause["reason"])+": "+text(cause["message"]),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	line := []rune(strings.TrimSuffix(strings.Join(words, " "), ":"))
-	return reported + about.Kind() + " " + about.Name() + ": " + string(line[:min(len(line), maxReport)])
+	return reportPrefix + about.Kind() + " " + about.Name() + ": " + string(line[:min(len(line), maxReportLength)])
 }

@@ -13,10 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// remindEvery is how often a replica repeats in its log that its address does not work.
-const remindEvery = 15 * time.Second
+// addressWarningInterval is how often a replica logs that its advertised address does not work.
+const addressWarningInterval = 15 * time.Second
 
-// checkAddress verifies that this replica's certificate is valid for its address, and waits until that resolves.
+// checkAddress verifies that this replica's certificate is valid for its advertised address, and waits until the
+// address resolves.
 func (g *Group) checkAddress(ctx context.Context) error {
 	host, _, err := net.SplitHostPort(g.cfg.Advertise)
 	if err != nil {
@@ -25,21 +26,21 @@ func (g *Group) checkAddress(ctx context.Context) error {
 	if err := g.cfg.Certs.Leaf().VerifyHostname(host); err != nil {
 		return fmt.Errorf("%w: peers connect to %s: %v: issue the certificate for that name", ErrCertificate, host, err)
 	}
-	if reason := peer.Mismatch(g.cfg.Certs.Leaf(), g.id); reason != "" {
+	if reason := peer.CertificateMismatch(g.cfg.Certs.Leaf(), g.id); reason != "" {
 		return fmt.Errorf("%w: %s: give this replica its own certificate", ErrCertificate, reason)
 	}
-	return g.awaitName(ctx, host)
+	return g.awaitDNSName(ctx, host)
 }
 
-// awaitName waits until this replica's name resolves. DNS may be down, and it may cache for half a minute that the name
-// of a pod did not exist. A restart would change neither.
-func (g *Group) awaitName(ctx context.Context, host string) error {
+// awaitDNSName waits until this replica's host name resolves. DNS may be down, or may cache a negative answer for the
+// pod's name for half a minute. Restarting the replica would help in neither case.
+func (g *Group) awaitDNSName(ctx context.Context, host string) error {
 	if g.cfg.Resolve > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, g.cfg.Resolve)
 		defer cancel()
 	}
-	remind := rate.Sometimes{Interval: remindEvery}
+	remind := rate.Sometimes{Interval: addressWarningInterval}
 	for wait := 250 * time.Millisecond; ; wait = min(wait+wait/8, 2*time.Second) {
 		found, err := g.cfg.Network.LookupHost(ctx, host)
 		if len(found) > 0 {
@@ -59,10 +60,11 @@ func (g *Group) awaitName(ctx context.Context, host string) error {
 	}
 }
 
-// watchAddress logs it if the advertised address does not lead to this replica, for as long as that is not ready. It is
-// no reason to stop: DNS may still hold the address of the previous pod, which another one may have by now.
+// watchAddress logs a message if the advertised address does not lead to this replica. It repeats the check until the
+// replica is ready. A wrong address is not fatal, because DNS may still return the IP address of the previous pod,
+// which may now belong to another pod.
 func (g *Group) watchAddress(ctx context.Context) {
-	for pause(ctx, 5*g.cfg.Heartbeat); ctx.Err() == nil && !g.ready.Load(); pause(ctx, remindEvery) {
+	for pause(ctx, 5*g.cfg.Heartbeat); ctx.Err() == nil && !g.ready.Load(); pause(ctx, addressWarningInterval) {
 		call, cancel := context.WithTimeout(ctx, peer.RaftTimeout)
 		h, err := g.requestHello(call, g.cfg.Advertise)
 		cancel()

@@ -20,15 +20,17 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// ErrAlone means that a damaged replica has no others, and says what to do.
+// ErrAlone means that a damaged replica has no peer from which to fetch the state. Its text says how to recover.
 var ErrAlone = errors.New("there is no other replica to fetch the state from: stop this one, move its data " +
 	"directory away, run `fleetgate restore` if there is a backup, and start it. Without a backup it compiles its " +
 	"clusters again, and loses the history, the rollbacks and the registrations of clusters")
 
-// AwaitReplacement marks a state that cannot even be opened, and waits until another start can continue: the store was
-// replaced, or the group can do without this state, or an operator has requested a recovery. That start must call
-// SetAside. Meanwhile the replica tells the others what remains of its state. If nothing does, and there are no other
-// voters to fetch a state from, AwaitReplacement returns reason and ErrAlone.
+// AwaitReplacement marks this replica's state as damaged when the state cannot even be opened. It then waits until a
+// restart can make progress: the store has been replaced, the group no longer needs this state, or an operator has
+// requested a recovery. The next start must call SetAside.
+//
+// While it waits, the replica tells its peers which parts of its state are still usable. If no part is usable and there
+// is no other voter to fetch a state from, AwaitReplacement returns an error that wraps reason and ErrAlone.
 func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -48,11 +50,11 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	}
 	defer func() { _ = d.close() }()
 	self := c.describeDamaged(d)
-	tell, stop := c.answerHellos(self)
+	tell, stop := c.serveHellos(self)
 	defer stop()
 	defer c.Waiting(nil)
 	backoff, due := retry.Backoff{First: time.Second, Longest: time.Minute}, time.Now()
-	borrows := func(answers []hello) bool { // Each attempt costs a lender a copy of its store.
+	borrows := func(answers []hello) bool { // Attempts back off, because each makes a peer copy its store.
 		if time.Now().Before(due) || len(self.lenders(answers)) == 0 {
 			return false
 		}
@@ -69,7 +71,7 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 		case ctx.Err() != nil:
 			return errors.Join(reason, ctx.Err())
 		}
-		if _, err := d.membership(); err != nil { // It most likely belongs to the generation of the others.
+		if _, err := d.membership(); err != nil { // Assume that this replica has the same generation as its peers.
 			self.Generation = newest(append(answers, self))[0].Generation
 		}
 		if now := diagnose(withAssumedVoters(self, c.Peers, answers), answers, c.Recovery); now != self.Trouble {
@@ -82,7 +84,7 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	}
 }
 
-// describeDamaged returns the hello of a damaged replica that has not opened its group.
+// describeDamaged builds the hello message of a damaged replica that has not opened its Group.
 func (c Config) describeDamaged(d *directory) hello {
 	incarnation, _ := d.readIncarnation()
 	incarnation = cmp.Or(incarnation, "00000000")[:8]
@@ -93,28 +95,29 @@ func (c Config) describeDamaged(d *directory) hello {
 		h.ClusterID = s.Group
 	}
 	c.withLog(d, func(logs *wal.WAL) {
-		h.Damage = c.examine(d, logs)
+		h.Damage = c.examineDisk(d, logs)
 		if logs == nil {
 			return
 		}
 		last, _ := logs.LastIndex()
-		if entry := soundEntry(logs, last); entry != nil {
+		if entry := intactEntry(logs, last); entry != nil {
 			h.Last = position{entry.Term, entry.Index}
 		}
 	})
 	return h
 }
 
-// answerHellos opens the peer port of a damaged replica for hellos alone. tell changes the answer. A replica that does
-// not know its group stays silent, since new replicas would take it for one of them and bootstrap another group.
-func (c Config) answerHellos(first hello) (tell func(hello), stop func()) {
+// serveHellos opens the peer port of a damaged replica and answers only hello calls, initially with first. Calling tell
+// replaces the answer. A replica that does not know its group does not listen, because new replicas would mistake it
+// for another new replica and bootstrap a second group.
+func (c Config) serveHellos(first hello) (tell func(hello), stop func()) {
 	var answer atomic.Pointer[hello]
 	tell = func(h hello) { answer.Store(&h) }
 	tell(first)
 	if first.fresh() {
 		return tell, func() {}
 	}
-	// Without a group, the port rejects Raft's connections and the calls between members.
+	// With an empty group name, the port rejects Raft connections and the calls that only members may make.
 	port, err := peer.Listen(peer.Self{ID: c.Pod + "-00000000", Address: first.Address, Certs: c.Certs,
 		Cluster: func() string { return "" }, Network: c.Network, Log: slog.New(slog.DiscardHandler)}, c.Listen)
 	if err != nil {
@@ -131,7 +134,8 @@ func (c Config) answerHellos(first hello) (tell func(hello), stop func()) {
 	}
 }
 
-// withAssumedVoters takes the listed peers for the voters, unless a replica can still tell who they are.
+// withAssumedVoters returns self with the configured peers as its voters. If an answer lists the real voters, it
+// returns self unchanged.
 func withAssumedVoters(self hello, peers []string, answers []hello) hello {
 	if slices.ContainsFunc(answers, func(h hello) bool { return len(h.Voters) > 0 }) {
 		return self

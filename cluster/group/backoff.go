@@ -7,71 +7,74 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// doublings is how often the heartbeat timeout can double.
+// doublings is the maximum number of times that the heartbeat timeout doubles.
 const doublings = 3
 
-// backoffHold is how long a delay counts.
-const backoffHold = 2 * time.Minute
+// backoffTTL is how long an observed delay affects the timeout.
+const backoffTTL = 2 * time.Minute
 
-// backoff decides how long a replica may be silent before the others act without it.
+// backoff computes the heartbeat timeout: how long a replica may be silent before its peers act without it.
 //
-// Elections alone do not show that the timeout is too short: their leaders may really have died, and then the next
-// failover should be as fast as the last. Only an answer that comes late shows that a replica is slow rather than dead.
-// One such delay is forgiven. If delays repeat, the timeout doubles until it is twice as long as they are.
+// Elections alone do not show that the timeout is too short. The leaders may really have died, and then the next
+// failover should be as fast as the last. Only a late answer shows that a replica is slow rather than dead. A single
+// late answer is ignored. If delays repeat, the timeout doubles until it is twice as long as the delays.
 type backoff struct {
 	base, limit time.Duration
 	grown       chan struct{} // signals that the timeout has grown
 
-	mu             sync.Mutex
-	last, previous time.Time                       // when the last two delays ended
-	own, told      [doublings]time.Time            // until when this replica, or another, needs each doubling
-	peers          map[raft.ServerID]time.Duration // timeouts that other replicas have confirmed
+	mu                           sync.Mutex
+	lastDelayAt, previousDelayAt time.Time // when the last two delays ended
+	// when each doubling expires, for this replica and for its peers
+	localUntil, remoteUntil [doublings]time.Time
+	peerTimeouts            map[raft.ServerID]time.Duration // the timeouts that peers have reported
 }
 
-// needs says for how much longer a replica needs each doubling of the timeout.
-type needs [doublings]time.Duration
+// backoffRequest holds, for each doubling of the timeout, how much longer a replica needs that doubling.
+type backoffRequest [doublings]time.Duration
 
 func newBackoff(base, limit time.Duration) *backoff {
-	return &backoff{base: base, limit: limit, grown: make(chan struct{}, 1), peers: map[raft.ServerID]time.Duration{}}
+	return &backoff{base: base, limit: limit, grown: make(chan struct{}, 1),
+		peerTimeouts: map[raft.ServerID]time.Duration{}}
 }
 
-// observe records how long this replica has just waited for an answer, or for the CPU.
-func (b *backoff) observe(delay time.Duration) {
+// observeDelay records how long this replica has just waited for an answer, or for the CPU.
+func (b *backoff) observeDelay(delay time.Duration) {
 	if delay <= b.base/2 {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if now.Add(-delay).After(b.last) { // one stall delays several answers
-		b.previous, b.last = b.last, now
+	if now.Add(-delay).After(b.lastDelayAt) { // One stall delays several answers, but counts only once.
+		b.previousDelayAt, b.lastDelayAt = b.lastDelayAt, now
 	}
-	if now.Sub(b.previous) > backoffHold {
+	if now.Sub(b.previousDelayAt) > backoffTTL {
 		return
 	}
 	for i := range doublings {
 		if 2*delay > b.base<<i {
-			b.extend(&b.own[i], backoffHold)
+			b.extendDoubling(&b.localUntil[i], backoffTTL)
 		}
 	}
 }
 
-// adopt records what another replica needs. It is not passed on, so that replicas do not keep each other's needs alive.
-func (b *backoff) adopt(theirs needs) {
+// applyPeerRequest records the doublings that a peer needs. This replica does not forward them, so that replicas cannot
+// keep each other's timeouts long forever.
+func (b *backoff) applyPeerRequest(theirs backoffRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, left := range theirs {
-		b.extend(&b.told[i], min(left, backoffHold))
+		b.extendDoubling(&b.remoteUntil[i], min(left, backoffTTL))
 	}
 }
 
-// extend keeps a doubling for at least d from now. The caller holds mu.
-func (b *backoff) extend(until *time.Time, d time.Duration) {
-	before := b.current()
+// extendDoubling moves the expiry of a doubling to at least d from now. The caller holds mu.
+func (b *backoff) extendDoubling(until *time.Time, d time.Duration) {
+	before := b.timeoutLocked()
 	if d > time.Until(*until) {
 		*until = time.Now().Add(d)
 	}
-	if b.current() > before {
+	if b.timeoutLocked() > before {
 		select {
 		case b.grown <- struct{}{}:
 		default:
@@ -79,11 +82,11 @@ func (b *backoff) extend(until *time.Time, d time.Duration) {
 	}
 }
 
-// needs returns what this replica needs because of the delays that it has seen itself.
-func (b *backoff) needs() (n needs) {
+// localRequest returns the doublings that this replica needs because of delays that it observed itself.
+func (b *backoff) localRequest() (n backoffRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, until := range b.own {
+	for i, until := range b.localUntil {
 		n[i] = max(time.Until(until), 0)
 	}
 	return n
@@ -93,38 +96,39 @@ func (b *backoff) needs() (n needs) {
 func (b *backoff) timeout() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.current()
+	return b.timeoutLocked()
 }
 
-// current is like timeout. The caller holds mu.
-func (b *backoff) current() time.Duration {
+// timeoutLocked is like timeout, but the caller holds mu.
+func (b *backoff) timeoutLocked() time.Duration {
 	timeout, now := b.base, time.Now()
 	for i := range doublings {
-		if now.Before(b.own[i]) || now.Before(b.told[i]) {
+		if now.Before(b.localUntil[i]) || now.Before(b.remoteUntil[i]) {
 			timeout = b.base << (i + 1)
 		}
 	}
 	return min(timeout, b.limit)
 }
 
-// confirm records the timeout of another replica.
-func (b *backoff) confirm(id raft.ServerID, timeout time.Duration) {
+// setPeerTimeout records the timeout that a peer has reported.
+func (b *backoff) setPeerTimeout(id raft.ServerID, timeout time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.peers[id] = timeout
+	b.peerTimeouts[id] = timeout
 }
 
-// lease returns how long a leader may go on without answers from a majority. That is a little less than the timeout
-// that a majority of the voters has confirmed, so that the leader steps down before they can elect another.
+// leaderLease returns how long a leader may continue without answers from a majority. The lease is a little shorter
+// than the timeout that a majority of the voters has confirmed, so the leader steps down before they can elect a new
+// leader.
 //
-// Neither the log nor reads depend on this: terms fence writes, epochs fence shards, and a leader asks a majority
-// before it answers a read. But nothing fences what a leader writes to member clusters.
-func (b *backoff) lease(self raft.ServerID, servers []raft.Server) time.Duration {
+// Neither the log nor reads depend on the lease: terms fence writes, epochs fence shards, and a leader checks with a
+// majority before it answers a read. But nothing fences a leader's writes to member clusters.
+func (b *backoff) leaderLease(self raft.ServerID, servers []raft.Server) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	timeout := b.current()
+	timeout := b.timeoutLocked()
 	if timeout == b.base {
-		clear(b.peers) // they are not asked any more
+		clear(b.peerTimeouts) // At the base timeout, peers are not polled, so their values would go stale.
 	}
 	for ; timeout > b.base; timeout = max(timeout/2, b.base) {
 		voters, confirmed := 0, 0
@@ -133,7 +137,7 @@ func (b *backoff) lease(self raft.ServerID, servers []raft.Server) time.Duration
 				continue
 			}
 			voters++
-			if s.ID == self || b.peers[s.ID] >= timeout {
+			if s.ID == self || b.peerTimeouts[s.ID] >= timeout {
 				confirmed++
 			}
 		}

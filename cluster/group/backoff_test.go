@@ -12,7 +12,7 @@ import (
 // answerAfter lets an answer take d, beginning a moment from now.
 func (b *backoff) answerAfter(d time.Duration) {
 	time.Sleep(time.Millisecond + d)
-	b.observe(d)
+	b.observeDelay(d)
 }
 
 func TestBackoff(t *testing.T) {
@@ -22,10 +22,10 @@ func TestBackoff(t *testing.T) {
 		want time.Duration
 	}{
 		"prompt answers":        {func(b *backoff) { b.answerAfter(s / 2); b.answerAfter(s / 2) }, s},
-		"one stall, seen twice": {func(b *backoff) { b.answerAfter(3 * s); b.observe(2 * s) }, s},
+		"one stall, seen twice": {func(b *backoff) { b.answerAfter(3 * s); b.observeDelay(2 * s) }, s},
 		"two stalls, far apart": {func(b *backoff) {
 			b.answerAfter(s)
-			time.Sleep(backoffHold)
+			time.Sleep(backoffTTL)
 			b.answerAfter(s)
 		}, s},
 		"two short stalls":     {func(b *backoff) { b.answerAfter(s); b.answerAfter(s) }, 2 * s},
@@ -33,17 +33,17 @@ func TestBackoff(t *testing.T) {
 		"the stalls are long ago": {func(b *backoff) {
 			b.answerAfter(s)
 			b.answerAfter(s)
-			time.Sleep(backoffHold)
+			time.Sleep(backoffTTL)
 		}, s},
 		"short stalls do not prolong what long ones needed": {func(b *backoff) {
 			b.answerAfter(3 * s)
 			b.answerAfter(3 * s)
-			for range backoffHold / s {
+			for range backoffTTL / s {
 				b.answerAfter(s)
 			}
 		}, 2 * s},
-		"another replica needs more": {func(b *backoff) { b.adopt(needs{s, s}) }, 4 * s},
-		"it asks for too long":       {func(b *backoff) { b.adopt(needs{time.Hour}); time.Sleep(backoffHold) }, s},
+		"another replica needs more": {func(b *backoff) { b.applyPeerRequest(backoffRequest{s, s}) }, 4 * s},
+		"it asks for too long":       {func(b *backoff) { b.applyPeerRequest(backoffRequest{time.Hour}); time.Sleep(backoffTTL) }, s},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -64,21 +64,21 @@ func TestLeaseEndsBeforeOthersElect(t *testing.T) {
 		b := newBackoff(time.Second, 8*time.Second)
 		check := func(when string, timeout time.Duration) {
 			t.Helper()
-			if got := b.lease("a", servers); got >= timeout || got < timeout*9/10 {
+			if got := b.leaderLease("a", servers); got >= timeout || got < timeout*9/10 {
 				t.Errorf("%s: the lease is %s, want a little less than %s", when, got, timeout)
 			}
 		}
-		all := needs{time.Minute, time.Minute, time.Minute}
-		b.adopt(all)
-		b.confirm("new", 8*time.Second)
+		all := backoffRequest{time.Minute, time.Minute, time.Minute}
+		b.applyPeerRequest(all)
+		b.setPeerTimeout("new", 8*time.Second)
 		check("no voter has confirmed", time.Second)
-		b.confirm("b", 4*time.Second)
+		b.setPeerTimeout("b", 4*time.Second)
 		check("a majority has a shorter timeout", 4*time.Second)
-		b.confirm("c", 8*time.Second)
+		b.setPeerTimeout("c", 8*time.Second)
 		check("a majority has confirmed", 8*time.Second)
 		time.Sleep(time.Minute)
 		check("the group has recovered", time.Second)
-		b.adopt(all)
+		b.applyPeerRequest(all)
 		check("the confirmations are outdated", time.Second)
 	})
 }

@@ -11,18 +11,19 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// A replica sends its heartbeats to the leader. One whose disk fails cannot store a new term, so it never learns who
-// that is, and one that starts on a full disk does not open the group at all. Such a replica complains to all others
-// instead. Otherwise they could only say that it does not answer.
+// A replica normally reports its health in heartbeats to the leader. A replica whose disk fails cannot store a new
+// term, so it never learns who the leader is. A replica that starts on a full disk does not open the group at all. In
+// both cases the replica sends a complaint, the reason for its failure, to all peers. Without the complaint, the peers
+// could only report that the replica does not answer.
 
 const callComplain = peer.CallComplain
 
 const (
-	complaintLasts = 5 * time.Second // a complaint expires after this time unless it is repeated
-	maxComplaint   = 1 << 10         // bytes
+	complaintTTL      = 5 * time.Second // a complaint expires after this time unless it is repeated
+	maxComplaintBytes = 1 << 10         // bytes
 )
 
-// complaints holds the last complaint of each pod.
+// complaints holds the last disk failure that each peer has reported, by pod name.
 type complaints struct {
 	mu    sync.Mutex
 	byPod map[string]complaint
@@ -39,29 +40,30 @@ func (c *complaints) handle(_ context.Context, from string, body []byte) ([]byte
 	if c.byPod == nil {
 		c.byPod = map[string]complaint{}
 	}
-	reason := strings.ToValidUTF8(string(body[:min(len(body), maxComplaint)]), "")
+	reason := strings.ToValidUTF8(string(body[:min(len(body), maxComplaintBytes)]), "")
 	c.byPod[peer.PodOf(from)] = complaint{reason, time.Now()}
 	return nil, nil
 }
 
-// Complaint returns why another replica says that its disk keeps it out of the group, "" if it does not say so.
+// Complaint returns the disk failure that, according to the replica with the given ID, keeps it out of the group. It
+// returns "" if that replica has not reported a failure recently.
 func (g *Group) Complaint(id string) string {
 	g.complaints.mu.Lock()
 	defer g.complaints.mu.Unlock()
-	if c := g.complaints.byPod[peer.PodOf(id)]; time.Since(c.at) < complaintLasts {
+	if c := g.complaints.byPod[peer.PodOf(id)]; time.Since(c.at) < complaintTTL {
 		return c.reason
 	}
 	return ""
 }
 
-// Complain tells the replicas of a group at the given host:port addresses why this one takes no part in it. It returns
-// when all have answered, or when ctx ends. Replicas of earlier releases refuse the call.
+// Complain tells the replicas at the given host:port addresses why this replica takes no part in their group. It
+// returns when all have answered or ctx is done. Replicas of earlier releases reject the call.
 func (l *Lookout) Complain(ctx context.Context, group string, addresses []string, reason error) {
 	l.group.Store(group)
 	var calls sync.WaitGroup
 	for _, address := range addresses {
 		if address != l.cfg.Advertise {
-			calls.Go(func() { _, _ = l.member.Call(ctx, address, "", callComplain, []byte(reason.Error())) })
+			calls.Go(func() { _, _ = l.memberClient.Call(ctx, address, "", callComplain, []byte(reason.Error())) })
 		}
 	}
 	calls.Wait()

@@ -9,44 +9,47 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A replica learns how current it is without a call of its own. Each message with entries carries the leader's commit
-// index, and a leader that has nothing new repeats its last message once in Config.Heartbeat; see notifier. A leader
-// that no majority answers leaves the index out. Leaders of earlier releases send it until their lease ends.
+// A follower learns how up to date it is without making a call. Each AppendEntries message other than a heartbeat
+// carries the leader's commit index, and an idle leader repeats its last message every Config.Heartbeat; see notifier.
+// A leader that gets no answers from a majority omits the index. Leaders of earlier releases send the index until their
+// lease ends.
 
-// confirmedFor is for how long a majority's answers let a leader vouch for its commit index.
-const confirmedFor = time.Second
+// maxQuorumAge is how long after the last answers from a majority a leader still sends its commit index.
+const maxQuorumAge = time.Second
 
-// confirmations holds the newest commit index that a leader has sent this replica.
-type confirmations struct {
-	mu      sync.Mutex
-	commit  uint64
-	at      time.Time // nothing beyond commit was committed by this time
-	arrived time.Time // when the last message came
+// confirmedCommit holds the newest commit index that a leader has sent to this replica.
+type confirmedCommit struct {
+	mu            sync.Mutex
+	commit        uint64
+	confirmedAt   time.Time // at this time, no entry after commit was committed
+	lastMessageAt time.Time // when the last message arrived
 }
 
-// note records the commit index of a message. The leader read it after the answer to its previous message, and waited
-// for at most repeat. A message that comes later than that was delayed, and proves nothing about the time since.
-func (c *confirmations) note(commit uint64, repeat time.Duration) {
+// recordMessage records the commit index of a message from the leader. The leader read the index after it got the
+// answer to its previous message, and then waited for at most repeat. A message that arrives later was delayed in
+// transit, so it confirms the index only until repeat after the previous message.
+func (c *confirmedCommit) recordMessage(commit uint64, repeat time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if commit > 0 && !c.arrived.IsZero() {
-		c.commit, c.at = commit, c.arrived.Add(min(now.Sub(c.arrived), repeat))
+	if commit > 0 && !c.lastMessageAt.IsZero() {
+		c.commit, c.confirmedAt = commit, c.lastMessageAt.Add(min(now.Sub(c.lastMessageAt), repeat))
 	}
-	c.arrived = now
+	c.lastMessageAt = now
 }
 
-// Confirmed returns an index at which a store holds everything that was committed until a time, as far as a leader has
-// confirmed that. The time is zero if no leader has. At rest it is up to a second ago: if Config.Heartbeat is longer,
-// the longer gap between two confirmations does not count.
+// Confirmed returns an index and a time that a leader has confirmed: a store that has applied index holds everything
+// that was committed by that time. The time is zero if no leader has confirmed an index. In an idle group, the time is
+// at most a second old. If Config.Heartbeat exceeds a second, the time is advanced to make up for the longer gap
+// between confirmations.
 func (g *Group) Confirmed() (index uint64, at time.Time) {
 	if g.raft.State() == raft.Leader && g.IsLeader() {
 		at = time.Now().Add(-g.Quiet())
 		return g.lastForStore(g.raft.CommitIndex()), at
 	}
-	c := &g.guard.confirmed
+	c := &g.guard.leaderCommit
 	c.mu.Lock()
-	index, at = c.commit, c.at
+	index, at = c.commit, c.confirmedAt
 	c.mu.Unlock()
 	if !at.IsZero() {
 		at = at.Add(min(max(g.cfg.Heartbeat-time.Second, 0), time.Since(at)))
@@ -54,13 +57,13 @@ func (g *Group) Confirmed() (index uint64, at time.Time) {
 	return g.lastForStore(index), at
 }
 
-// skipped is a run of committed entries that no store applies: those after from, up to and including to.
+// skipped is a range of committed log entries that the store never applies. It excludes from and includes to.
 type skipped struct{ from, to uint64 }
 
-// lastForStore returns an index that a store reaches once it has the committed entries up to commit. Elections and
-// barriers have indices too, which no store ever applies.
+// lastForStore returns the store's applied index once the store has all committed entries up to commit. The result can
+// be lower than commit, because the store never applies Raft's no-op and barrier entries.
 func (g *Group) lastForStore(commit uint64) uint64 {
-	if commit > g.raft.CommitIndex() { // The log may still have other entries there.
+	if commit > g.raft.CommitIndex() { // The local log may still have uncommitted entries at these indices.
 		return commit
 	}
 	index, applied, known := commit, g.cfg.Store.Applied(), g.skipped.Load()
@@ -78,5 +81,5 @@ func (g *Group) lastForStore(commit uint64) uint64 {
 	return index
 }
 
-// ReportAge sets how old the configuration is that this replica serves. Other replicas learn it from their Lookout.
+// ReportAge sets the age of the configuration that this replica serves. Other replicas read it through their Lookout.
 func (g *Group) ReportAge(age time.Duration) { g.age.Store(int64(age)) }

@@ -12,15 +12,15 @@ import (
 
 func TestADelayedMessageConfirmsNothingAboutItsDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c confirmations
-		c.note(7, time.Second)
+		var c confirmedCommit
+		c.recordMessage(7, time.Second)
 		for _, m := range []struct {
 			commit     uint64
 			after, age time.Duration
 		}{{7, time.Second, 0}, {7, time.Minute, 59 * time.Second}, {9, 0, 0}, {0, time.Second, time.Second}} {
 			time.Sleep(m.after)
-			c.note(m.commit, time.Second)
-			if got := time.Since(c.at); got != m.age {
+			c.recordMessage(m.commit, time.Second)
+			if got := time.Since(c.confirmedAt); got != m.age {
 				t.Errorf("%+v: confirmed %v ago", m, got)
 			}
 		}
@@ -42,7 +42,7 @@ func TestAnIdleGroupConfirmsAnIndexThatItsStoresReach(t *testing.T) {
 }
 
 func TestALeaderWithoutAMajorityVouchesForNoIndex(t *testing.T) {
-	for quiet, want := range map[time.Duration]uint64{0: 7, 2 * confirmedFor: 0} {
+	for quiet, want := range map[time.Duration]uint64{0: 7, 2 * maxQuorumAge: 0} {
 		g := &guard{quiet: func() time.Duration { return quiet }}
 		g.raft.Store(&raft.Raft{})
 		if got := g.vouchedFor(&raft.AppendEntriesRequest{LeaderCommitIndex: 7}).LeaderCommitIndex; got != want {

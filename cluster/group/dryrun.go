@@ -5,23 +5,23 @@ import (
 	"errors"
 )
 
-// A dry run is a property of a context, so that it reaches every step of an action. Under it the group commits nothing,
-// and a call reaches only a handler that was registered with HandleAction. Such a call has another name, which replicas
-// of earlier releases refuse: they would ignore a field, and act.
+// The dry-run flag is stored in the context, so that it reaches every step of an action. In a dry run the group commits
+// nothing, and calls reach only the handlers that were registered with HandleAction. A dry-run call has a prefix on its
+// name, so replicas of earlier releases reject it. They would ignore a field in the request, and carry out the action.
 
-const dryRunCall = "dry-run/"
+const dryRunPrefix = "dry-run/"
 
-// errDryRun means that an action did not stop before its change.
+// errDryRun means that an action tried to commit a change during a dry run.
 var errDryRun = errors.New("a dry run tried to change the state of the group, which is a bug: nothing was changed")
 
 type dryRunKey struct{}
 
-// WithDryRun returns a context in which actions are only tried, or, if on is false, carried out.
+// WithDryRun returns a context that turns dry-run mode on or off.
 func WithDryRun(ctx context.Context, on bool) context.Context {
 	return context.WithValue(ctx, dryRunKey{}, on)
 }
 
-// IsDryRun reports whether an action must make its checks, and stop before it changes anything.
+// IsDryRun reports whether ctx is in dry-run mode, in which an action runs its checks but changes nothing.
 func IsDryRun(ctx context.Context) bool {
 	on, _ := ctx.Value(dryRunKey{}).(bool)
 	return on
@@ -30,15 +30,15 @@ func IsDryRun(ctx context.Context) bool {
 // HandleAction is like Handle, for a handler that obeys IsDryRun.
 func (g *Group) HandleAction(name string, h Handler) {
 	g.Handle(name, h)
-	g.Handle(dryRunCall+name, func(ctx context.Context, from string, body []byte) ([]byte, error) {
+	g.Handle(dryRunPrefix+name, func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		return h(WithDryRun(ctx, true), from, body)
 	})
 }
 
-// callName returns the name under which a call is made.
+// callName returns the name to send for a call. In a dry run, it adds dryRunPrefix.
 func callName(ctx context.Context, name string) string {
 	if IsDryRun(ctx) {
-		return dryRunCall + name
+		return dryRunPrefix + name
 	}
 	return name
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// outcome waits until Raft answers a request, or until the group stops. Call it instead of a future's Error method.
+// outcome waits until Raft resolves a future or the group stops. Call it instead of the future's Error method.
 //
-// When Raft (1.7.3 and 1.8.0) shuts down, it never answers the requests in its queues, such as entries that are
-// committed but not applied. Its futures stop waiting once their exported field ShutdownCh is closed, but Raft sets
-// that field only on those that it waits for itself. Their types are not exported, hence the reflection.
+// When Raft (1.7.3 and 1.8.0) shuts down, it never resolves the requests in its queues, such as entries that are
+// committed but not applied. A future stops waiting once its exported field ShutdownCh is closed, but Raft sets that
+// field only on the futures that it waits for itself. The future types are not exported, so outcome uses reflection.
 func (g *Group) outcome(f raft.Future) error {
-	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // a request that was refused at once is a plain value
+	if v := reflect.ValueOf(f); v.Kind() == reflect.Pointer { // A request that failed at once has a non-pointer future.
 		v.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(g.stopping))
 	}
 	return f.Error()
@@ -27,30 +27,32 @@ func (g *Group) awaitFuture(ctx context.Context, ask func() raft.Future) error {
 	return await(ctx, func() error { return g.outcome(ask()) })
 }
 
-// maxVerifying bounds the checks of leadership that Raft works on. Its heartbeats report each result through a queue
-// of 64 that nothing reads after a shutdown. With more checks than that, Shutdown could wait for a heartbeat forever.
+// maxVerifying limits the concurrent leadership checks in Raft. Raft's heartbeat goroutines report each result through
+// a channel of capacity 64, which nothing reads after a shutdown. If more checks than that were pending, Shutdown could
+// wait forever for a heartbeat goroutine.
 const maxVerifying = 16
 
-// verifyLeader returns nil if a majority of the voters confirms that this replica still leads. Raft (1.7.3) also counts
-// the answers of members without a vote, so its own check is not enough while there are any.
+// verifyLeader returns nil if a majority of the voters confirms that this replica is still the leader. Raft (1.7.3)
+// also counts answers from non-voters, so its own check is not enough if the group has a non-voter.
 func (g *Group) verifyLeader(ctx context.Context) error {
-	defer g.guard.pace.hurry()()
+	defer g.guard.pace.suspend()()
 	began, mixed := time.Now(), g.hasNonvoter()
-	if err := g.askFollowers(ctx); err != nil || !mixed && !g.hasNonvoter() {
+	if err := g.verifyWithHeartbeats(ctx); err != nil || !mixed && !g.hasNonvoter() {
 		return err
 	}
 	return g.awaitVoters(ctx, began)
 }
 
-// askFollowers makes Raft send heartbeats at once, and waits for as many answers as a majority has members.
-func (g *Group) askFollowers(ctx context.Context) error {
+// verifyWithHeartbeats runs Raft's own leadership check, which sends heartbeats at once and waits until the number of
+// answers reaches the quorum size.
+func (g *Group) verifyWithHeartbeats(ctx context.Context) error {
 	if err := g.verifying.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	return await(ctx, func() error {
 		defer g.verifying.Release(1)
 		select {
-		case <-g.stopping: // outcome no longer waits, so the bound would not hold
+		case <-g.stopping: // outcome no longer waits, so maxVerifying would not be enforced.
 			return raft.ErrRaftShutdown
 		default:
 			return g.outcome(g.raft.VerifyLeader())

@@ -11,53 +11,56 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// guard wraps Raft's transport. It answers no vote requests while this replica lacks the state of a member. Without
-// this check, a voter with a wiped disk granted votes, and an acknowledged write was lost in ten out of ten trials.
+// guard wraps Raft's transport. It rejects vote requests while this replica lacks the state of a member. Without this
+// check, a voter with a wiped disk would grant votes, and acknowledged writes would be lost.
 type guard struct {
 	*raft.NetworkTransport
-	out    chan raft.RPC
-	done   chan struct{}
-	once   sync.Once
-	work   sync.WaitGroup
-	member atomic.Bool // vote requests are answered only if this is set
+	out       chan raft.RPC
+	done      chan struct{}
+	closeOnce sync.Once
+	work      sync.WaitGroup
+	member    atomic.Bool // vote requests are answered only if this is set
 
-	answers   answers
-	confirmed confirmations
-	quiet     func() time.Duration // see Group.Quiet
-	stream    *stream
-	backoff   *backoff
-	notifier  *notifier
-	pace      pace
-	introduce func(id, address string) error // called before a vote is requested or granted; see boots
-	fit       func() bool                    // reports whether this replica may lead; see Group.Unfit
-	forget    func()                         // see Group.forgetSilentLeader
-	raft      atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
+	answers      answers
+	leaderCommit confirmedCommit
+	quiet        func() time.Duration // see Group.Quiet
+	stream       *stream
+	backoff      *backoff
+	notifier     *notifier
+	pace         pace
+	introduce    func(id, address string) error // called before a vote is requested or granted; see boots
+	fit          func() bool                    // reports whether this replica may lead; see Group.Unfit
+	forgetLeader func()                         // see Group.forgetSilentLeader
+	raft         atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
 }
 
 func newGuard(of *Group) *guard {
 	s := newStream(of.endpoint.Raft(), func(to string) (net.Conn, error) { return of.endpoint.DialRaft(of.ctx, to) })
 	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
 		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
-		fit: func() bool { return of.Unfit() == nil }, forget: of.forgetSilentLeader}
+		fit: func() bool { return of.Unfit() == nil }, forgetLeader: of.forgetSilentLeader}
 	g.pace.interval = of.cfg.Heartbeat / heartbeatsPerTimeout
 	g.quiet = func() time.Duration { return of.quiet(g.raft.Load()) }
-	g.work.Go(g.pass)
+	g.work.Go(g.dispatchRPCs)
 	return g
 }
 
-// emptyIfDeposed takes the entries and the commit index out of a message whose term has ended. They may have been read
-// after the next leader wrote to this replica. A follower that is still in the old term would take that index for its
-// own log, and apply entries that were never committed. A term changes before its leader writes, so call this last.
+// emptyIfDeposed removes the entries and the commit index from a message whose term has ended. The deposed leader may
+// have read them after the next leader wrote to its log. A follower that is still in the old term would apply that
+// commit index to its own log, and so apply entries that were never committed.
+//
+// The local term changes before the next leader writes, so call emptyIfDeposed after filling in the message.
 func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
 	if r := g.raft.Load(); r != nil && r.CurrentTerm() != m.Term {
 		m.Entries, m.LeaderCommitIndex = nil, 0
 	}
 }
 
-// vouchedFor returns a message without its commit index if no majority has answered of late. Another leader may have
-// committed more by now, and the follower would take itself for current; see confirmations.
+// vouchedFor returns m, but without the commit index if no majority has answered within maxQuorumAge. Another leader
+// may have committed more entries by now, and the follower would wrongly consider itself up to date; see
+// confirmedCommit.
 func (g *guard) vouchedFor(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	if m.LeaderCommitIndex == 0 || g.raft.Load() == nil || g.quiet() <= confirmedFor {
+	if m.LeaderCommitIndex == 0 || g.raft.Load() == nil || g.quiet() <= maxQuorumAge {
 		return m
 	}
 	without := *m
@@ -94,14 +97,15 @@ func (g *guard) send(to raft.ServerAddress, exchange func() error) error {
 	return err
 }
 
-// sendTimed sends a message whose answer Raft's timeouts must wait for.
+// sendTimed is like send, and also reports the response time to backoff. It is for the messages that Raft's timeouts
+// apply to.
 func (g *guard) sendTimed(to raft.ServerAddress, exchange func() error) error {
 	took, err := g.stream.send(to, exchange)
-	g.backoff.observe(took)
+	g.backoff.observeDelay(took)
 	return err
 }
 
-// checkVoteRequest returns the reason why this replica must not ask a peer for its vote, nil if it may.
+// checkVoteRequest returns an error if this replica must not ask a peer for its vote.
 func (g *guard) checkVoteRequest(id raft.ServerID, to raft.ServerAddress) error {
 	if !g.member.Load() {
 		return errNoMember
@@ -116,12 +120,12 @@ func (g *guard) checkVoteRequest(id raft.ServerID, to raft.ServerAddress) error 
 // pre-vote.
 var errNoMember = errors.New("this replica is not a member of the group yet, or its state is being replaced")
 
-func (g *guard) pass() {
+func (g *guard) dispatchRPCs() {
 	for {
 		select {
 		case rpc := <-g.NetworkTransport.Consumer():
-			if candidate := candidateOf(rpc.Command); candidate != nil {
-				g.work.Go(func() { g.passVote(rpc, candidate) }) // an introduction may take a while
+			if candidate := candidateHeader(rpc.Command); candidate != nil {
+				g.work.Go(func() { g.passVote(rpc, candidate) }) // Exchanging boot IDs may take a while.
 				continue
 			}
 			if _, ok := rpc.Command.(*raft.TimeoutNowRequest); ok && !g.fit() {
@@ -130,7 +134,7 @@ func (g *guard) pass() {
 			}
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
 				if r := g.raft.Load(); r != nil && a.Term >= r.CurrentTerm() && !isHeartbeat(a) {
-					g.confirmed.note(a.LeaderCommitIndex, g.notifier.repeat)
+					g.leaderCommit.recordMessage(a.LeaderCommitIndex, g.notifier.repeat)
 				}
 				a.LeaderCommitIndex = min(a.LeaderCommitIndex, lastCovered(a))
 			}
@@ -143,15 +147,18 @@ func (g *guard) pass() {
 
 // SetHeartbeatHandler implements raft.Transport.
 func (g *guard) SetHeartbeatHandler(fast func(raft.RPC)) {
-	g.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) { g.passHeartbeat(rpc, fast) })
+	g.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) { g.dispatchHeartbeat(rpc, fast) })
 }
 
-// passHeartbeat lets a heartbeat overtake other messages only if it changes neither the term nor the role. Raft handles
-// it beside its main loop, without a lock. A leader could thus write an entry under its successor's term, which it
-// would then take for the successor's entry, and a follower could go back to an earlier term. One window remains: Raft
-// reads the role again, and a follower may have become a candidate since this check. Its term goes back only if a later
-// one also arrives before the heartbeat is handled. Closing that would make all heartbeats wait for the disk.
-func (g *guard) passHeartbeat(rpc raft.RPC, fast func(raft.RPC)) {
+// dispatchHeartbeat passes a heartbeat to Raft's fast path only if the heartbeat changes neither the term nor the role.
+// Raft runs the fast path concurrently with its main loop, without a lock. A leader could therefore write an entry
+// under its successor's term and later mistake it for the successor's entry. A follower could go back to an earlier
+// term.
+//
+// One race remains: Raft reads the role again, and a follower may have become a candidate since this check. Its term
+// goes back only if a later term also arrives before the heartbeat is handled. Removing that race would make all
+// heartbeats wait for the disk.
+func (g *guard) dispatchHeartbeat(rpc raft.RPC, fast func(raft.RPC)) {
 	m, _ := rpc.Command.(*raft.AppendEntriesRequest)
 	if r := g.raft.Load(); r != nil && m != nil && r.State() == raft.Follower && m.Term == r.CurrentTerm() {
 		fast(rpc)
@@ -160,9 +167,10 @@ func (g *guard) passHeartbeat(rpc raft.RPC, fast func(raft.RPC)) {
 	}
 }
 
-// lastCovered returns the index of the last entry that a leader's message shows to be the same in both logs. A follower
-// must commit nothing after it (Raft paper, figure 2, AppendEntries, step 5): the rest of its log may be entries of a
-// former leader that never reached a majority. hashicorp/raft commits up to the end of the follower's log instead.
+// lastCovered returns the last index at which an AppendEntries request proves that the follower's log matches the
+// leader's. A follower must not commit beyond that index (Raft paper, figure 2, AppendEntries, step 5), because the
+// rest of its log may hold a former leader's entries that never reached a majority. hashicorp/raft instead commits up
+// to the end of the follower's log.
 func lastCovered(a *raft.AppendEntriesRequest) uint64 {
 	if n := len(a.Entries); n > 0 {
 		return a.Entries[n-1].Index
@@ -177,7 +185,8 @@ func (g *guard) forward(rpc raft.RPC) {
 	}
 }
 
-// passVote lets Raft answer a candidate if this replica may vote and the candidate has accepted its boot IDs.
+// passVote forwards a vote request to Raft if this replica may vote and the candidate has accepted this replica's boot
+// IDs.
 func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 	err := errNoMember
 	if g.member.Load() {
@@ -187,14 +196,14 @@ func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 		rpc.Respond(nil, fmt.Errorf("no vote: %w", err))
 		return
 	}
-	if r := g.raft.Load(); r != nil && lastOf(r).olderThan(logOf(rpc.Command)) {
-		g.forget()
-		candidate.ID = voterFor(candidate.ID, r.GetConfiguration().Configuration())
+	if r := g.raft.Load(); r != nil && lastOf(r).olderThan(candidatePosition(rpc.Command)) {
+		g.forgetLeader()
+		candidate.ID = voterIDFor(candidate.ID, r.GetConfiguration().Configuration())
 	}
 	g.forward(rpc)
 }
 
-// voterFor returns the ID to put into the vote request of a candidate whose log is newer than this replica's. That is
+// voterIDFor returns the ID to put into the vote request of a candidate whose log is newer than this replica's. That is
 // the candidate's own ID if this replica knows it as a voter, and otherwise the ID of any voter, so that Raft does not
 // reject the request.
 //
@@ -202,7 +211,7 @@ func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 // become a voter through an entry that this replica lacks because it was down. If the other replicas with that entry
 // are lost, a rejection leaves the group without a leader forever, although a majority is alive. The Raft paper lets a
 // server vote for a candidate outside its configuration. The vote itself is recorded under the candidate's address.
-func voterFor(candidate []byte, c raft.Configuration) []byte {
+func voterIDFor(candidate []byte, c raft.Configuration) []byte {
 	known := ""
 	for _, s := range c.Servers {
 		if s.Suffrage == raft.Voter && (known == "" || string(s.ID) == string(candidate)) {
@@ -215,8 +224,8 @@ func voterFor(candidate []byte, c raft.Configuration) []byte {
 	return []byte(known)
 }
 
-// candidateOf returns the header of a vote request, nil for other messages.
-func candidateOf(command any) *raft.RPCHeader {
+// candidateHeader returns the header of a vote request, nil for other messages.
+func candidateHeader(command any) *raft.RPCHeader {
 	switch c := command.(type) {
 	case *raft.RequestVoteRequest:
 		return &c.RPCHeader
@@ -226,8 +235,8 @@ func candidateOf(command any) *raft.RPCHeader {
 	return nil
 }
 
-// logOf returns the position of the newest entry in a candidate's log.
-func logOf(command any) position {
+// candidatePosition returns the position of the newest entry in a candidate's log.
+func candidatePosition(command any) position {
 	switch c := command.(type) {
 	case *raft.RequestVoteRequest:
 		return position{c.LastLogTerm, c.LastLogIndex}
@@ -242,7 +251,7 @@ func (g *guard) Consumer() <-chan raft.RPC { return g.out }
 
 // Close implements raft.WithClose.
 func (g *guard) Close() error {
-	g.once.Do(func() { close(g.done) })
+	g.closeOnce.Do(func() { close(g.done) })
 	g.work.Wait()
 	return g.NetworkTransport.Close()
 }

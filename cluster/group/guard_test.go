@@ -99,7 +99,7 @@ func TestOnlyTheMainLoopChangesTermAndRole(t *testing.T) {
 	term, answer := l.Term(), make(chan raft.RPCResponse, 1)
 	m := &raft.AppendEntriesRequest{Term: term + 1, RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax,
 		ID: []byte("another"), Addr: []byte("another:1#1")}}
-	l.guard.passHeartbeat(raft.RPC{Command: m, RespChan: answer}, func(rpc raft.RPC) {
+	l.guard.dispatchHeartbeat(raft.RPC{Command: m, RespChan: answer}, func(rpc raft.RPC) {
 		rpc.Respond(nil, errors.New("the heartbeat of a new leader has overtaken the main loop"))
 	})
 	if got := <-answer; got.Error != nil || l.Term() <= term {

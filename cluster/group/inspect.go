@@ -20,8 +20,8 @@ func CheckStore(storeDir string) (store.Summary, error) {
 	return store.Inspect(f)
 }
 
-// CheckDirectory checks that the files in a stopped replica's Config.Dir fit a store of the given group. It writes
-// nothing, and therefore reads no entry of the log. It may return ErrNewer or ErrDamaged.
+// CheckDirectory checks that the files in a stopped replica's Config.Dir are consistent with a store of the given
+// group. It must not write, so it does not open the log or read its entries. It may return ErrNewer or ErrDamaged.
 func CheckDirectory(dir, group string) error {
 	d := &directory{path: dir}
 	if err := cmp.Or(d.check(), asDamaged(logmeta.Check(d.file("raft")))); err != nil {
@@ -34,7 +34,7 @@ func CheckDirectory(dir, group string) error {
 	if reason := damage(dir); reason != nil {
 		return fmt.Errorf("%w: its replica has found: %q", ErrDamaged, reason.Error())
 	}
-	// An edge replica has a store of the group, but no such directory.
+	// An edge replica has a store with the group's ID, but no raft directory.
 	if _, err := os.Stat(d.file("raft")); err == nil && m.ClusterID == "" && group != "" {
 		return fmt.Errorf("%w: its store belongs to a group, but %s is missing: %s", ErrDamaged, membershipFile,
 			rejoinAdvice)

@@ -11,14 +11,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// The last object in each JSON file of a directory ends with the field "checksum": the CRC-32 of all bytes before the
-// field. Earlier releases ignore it, and drop it when they write the file.
+// checksumField starts the last field of the last object in each JSON file of a data directory. The value is the CRC-32
+// of all bytes before the field. Earlier releases ignore the field, and drop it when they write the file.
 const checksumField = `,"checksum":"`
 
-// errChecksum means that a file is valid JSON, but not what was written.
+// errChecksum means that a file is valid JSON but does not match its checksum.
 var errChecksum = fmt.Errorf("%w: a file does not match its checksum", ErrDamaged)
 
-// writeJSON replaces a file. v is an object with at least one field, or a list of such objects.
+// writeJSON atomically writes v to a file, with a checksum. v must encode as an object with at least one field, or as a
+// list of such objects.
 func writeJSON(file string, v any) error {
 	raw, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
@@ -32,8 +33,8 @@ func checksumOf(b []byte) []byte {
 	return fmt.Appendf(nil, `%s%08x"`, checksumField, crc32.ChecksumIEEE(b))
 }
 
-// readJSON decodes a file into v, and leaves v as it is if there is none. It may return ErrDamaged. With errChecksum,
-// v is filled nevertheless.
+// readJSON decodes a file into v. If the file does not exist, v is unchanged. It may return ErrDamaged. If it returns
+// errChecksum, it has still filled in v.
 func readJSON(file string, v any) error {
 	raw, err := os.ReadFile(file)
 	if os.IsNotExist(err) {

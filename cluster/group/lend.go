@@ -20,9 +20,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// A vote rests on the term and the log, not on the store, which holds nothing but committed entries. So a replica whose
-// store alone is damaged takes that of any other member, and applies its own log from there on. This needs no leader,
-// and the other member may be behind. Earlier releases refuse the calls, and do not say that they lend.
+// A replica's vote depends on its term and its log. It does not depend on the store, which holds only committed
+// entries. So if only the store is damaged, the replica copies the store of any other member, and applies its own log
+// on top. This needs no leader, and the other member (the lender) may be behind. Earlier releases reject these calls,
+// and do not set hello.Lends.
 
 const (
 	callLend     = "group/lend"
@@ -30,22 +31,22 @@ const (
 )
 
 const (
-	partSize = 4 << 20          // bytes
-	loanTime = 10 * time.Minute // how long a copy may take
+	partSize         = 4 << 20          // bytes
+	storeCopyTimeout = 10 * time.Minute // how long a transfer may take
 )
 
-// loan is a copy of a store that waits to be fetched.
-type loan struct {
-	Name string   `json:"name"` // of its file
+// storeCopy describes a temporary copy of a store that a peer can download.
+type storeCopy struct {
+	Name string   `json:"name"` // base name of the file
 	Size int64    `json:"size"`
 	At   position `json:"at"`
-	From int64    `json:"from,omitempty"` // in a request for a part: its offset
+	From int64    `json:"from,omitempty"` // offset of the requested part; set only in requests
 }
 
-// lends reports whether another replica may continue with this one's store.
+// lends reports whether this replica may give a copy of its store to a peer.
 func (g *Group) lends() bool { return g.Unfit() == nil && g.Irreparable() == nil }
 
-// handleLend makes a copy of the store.
+// handleLend writes a copy of the store for a peer to download, and returns its storeCopy.
 func (g *Group) handleLend(_ context.Context, borrower string, _ []byte) ([]byte, error) {
 	if !g.lends() {
 		return nil, errUnfit
@@ -59,16 +60,16 @@ func (g *Group) handleLend(_ context.Context, borrower string, _ []byte) ([]byte
 	}
 	file := copied.(*spool).File
 	g.loans.Store(borrower, file.Name())
-	time.AfterFunc(loanTime, func() { _ = os.Remove(file.Name()) }) // Its borrower may have died.
+	time.AfterFunc(storeCopyTimeout, func() { _ = os.Remove(file.Name()) }) // The borrower may die before it finishes.
 	if err := file.Close(); err != nil {
 		return nil, err
 	}
-	return json.Marshal(loan{Name: filepath.Base(file.Name()), Size: meta.Size, At: position{meta.Term, meta.Index}})
+	return json.Marshal(storeCopy{Name: filepath.Base(file.Name()), Size: meta.Size, At: position{meta.Term, meta.Index}})
 }
 
-// handleLendPart returns a part of a copy, and removes the copy after its last part.
+// handleLendPart returns one part of a store copy. It removes the copy after reading the last part.
 func (g *Group) handleLendPart(_ context.Context, _ string, body []byte) ([]byte, error) {
-	var l loan
+	var l storeCopy
 	if err := json.Unmarshal(body, &l); err != nil {
 		return nil, fmt.Errorf("decoding the request for a part of the store: %w", err)
 	}
@@ -87,16 +88,16 @@ func (g *Group) handleLendPart(_ context.Context, _ string, body []byte) ([]byte
 	return part, err
 }
 
-// borrowed reads a loan.
-type borrowed struct {
-	loan
+// storeCopyReader is an io.Reader that downloads a storeCopy part by part.
+type storeCopyReader struct {
+	storeCopy
 	call func(name string, body []byte) ([]byte, error)
 	part []byte
 }
 
-func (b *borrowed) Read(p []byte) (int, error) {
+func (b *storeCopyReader) Read(p []byte) (int, error) {
 	if len(b.part) == 0 && b.From < b.Size {
-		request, err := json.Marshal(b.loan)
+		request, err := json.Marshal(b.storeCopy)
 		if err == nil {
 			b.part, err = b.call(callLendPart, request)
 		}
@@ -113,10 +114,10 @@ func (b *borrowed) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// replaceStore replaces a damaged store by that of another replica, and reports whether it did.
+// replaceStore replaces a damaged store with a copy from another replica, and reports whether it succeeded.
 func (c Config) replaceStore(ctx context.Context, d *directory, self hello, answers []hello) bool {
 	for _, from := range self.lenders(answers) {
-		err := c.borrow(ctx, d, from, self.Damage.Needs)
+		err := c.installStoreFrom(ctx, d, from, self.Damage.Needs)
 		if err == nil {
 			c.Logger.Warn("this replica's damaged store was replaced by a copy, and it keeps its log", "from", from.ID)
 			return true
@@ -126,11 +127,12 @@ func (c Config) replaceStore(ctx context.Context, d *directory, self hello, answ
 	return false
 }
 
-// borrow puts the store of a replica in the place of this one's. The mark goes last, so a crash repeats everything.
-func (c Config) borrow(ctx context.Context, d *directory, from hello, needs uint64) error {
+// installStoreFrom replaces this replica's store with a peer's store, which must have reached the index needs. It
+// removes the damage marker file last, so after a crash the next start repeats all steps.
+func (c Config) installStoreFrom(ctx context.Context, d *directory, from hello, needs uint64) error {
 	fetched := c.StoreDir + ".fetched"
 	defer func() { _ = os.RemoveAll(fetched) }()
-	at, err := c.fetch(ctx, from, fetched)
+	at, err := c.fetchStore(ctx, from, fetched)
 	if err != nil {
 		return err
 	}
@@ -152,20 +154,20 @@ func (c Config) borrow(ctx context.Context, d *directory, from hello, needs uint
 	return os.Remove(d.file(storeMarkFile))
 }
 
-// fetch copies the store of a replica to a directory, and verifies it.
-func (c Config) fetch(ctx context.Context, from hello, to string) (position, error) {
-	ctx, cancel := context.WithTimeout(ctx, loanTime)
+// fetchStore downloads a peer's store into a directory, and verifies it.
+func (c Config) fetchStore(ctx context.Context, from hello, to string) (position, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeCopyTimeout)
 	defer cancel()
 	client := c.client(membership{ClusterID: from.ClusterID, Generation: from.Generation}.name())
 	defer client.Disconnect()
-	b := &borrowed{call: func(name string, body []byte) ([]byte, error) {
+	b := &storeCopyReader{call: func(name string, body []byte) ([]byte, error) {
 		return client.Call(ctx, peer.HostPort(from.Address), from.ID, name, body)
 	}}
 	answer, err := b.call(callLend, nil)
 	if err != nil {
 		return position{}, err
 	}
-	if err := errors.Join(json.Unmarshal(answer, &b.loan), os.RemoveAll(to)); err != nil {
+	if err := errors.Join(json.Unmarshal(answer, &b.storeCopy), os.RemoveAll(to)); err != nil {
 		return position{}, err
 	}
 	db, err := store.Open(to, store.Options{Logger: c.Logger})
@@ -175,7 +177,7 @@ func (c Config) fetch(ctx context.Context, from hello, to string) (position, err
 	return b.At, errors.Join(db.Restore(b), db.Close())
 }
 
-// raiseTerm makes sure that the term of a replica is not before that of its last entry.
+// raiseTerm raises the persisted Raft term to at least term. A replica's term must not be older than its last entry.
 func raiseTerm(logs *wal.WAL, term uint64) error {
 	if logs == nil {
 		return errors.New("the log cannot be opened")

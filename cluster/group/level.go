@@ -16,7 +16,7 @@ const callLevel = "group/level"
 // ErrHeldBack means that the format level was not raised, because a member does not support it or does not answer.
 var ErrHeldBack = errors.New("not all replicas are known to support the format level")
 
-// level returns the group's format level. A state machine that has none is at the oldest.
+// level returns the group's format level, or format.Oldest if the state machine has no Level method.
 func (g *Group) level() int {
 	if s, ok := g.cfg.Store.(interface{ Level() int }); ok {
 		return s.Level()
@@ -24,8 +24,8 @@ func (g *Group) level() int {
 	return format.Oldest
 }
 
-// bootstrapCommand returns the first command of a new group, which starts at the highest level that its leader
-// supports: there is no earlier release to go back to.
+// bootstrapCommand returns the first command of a new group. The group starts at the highest format level that its
+// leader supports, because it has no earlier release to roll back to.
 func (g *Group) bootstrapCommand() store.Command {
 	c := &store.BootstrapCommand{ClusterID: g.membership().ClusterID}
 	if g.cfg.Supports > format.Oldest {
@@ -38,8 +38,8 @@ func (g *Group) handleLevel(context.Context, string, []byte) ([]byte, error) {
 	return []byte(strconv.Itoa(g.cfg.Supports)), nil
 }
 
-// RaiseLevel raises the group's format level to the highest that this replica supports. It asks every member first,
-// with or without a vote: one that was put back to an earlier release a moment ago would stop at the entry. Only the
+// RaiseLevel raises the group's format level to the highest level that this replica supports. It first asks every
+// member, including non-voters, because a member that was just downgraded would stop at the new log entry. Only the
 // leader is sure to know all members, so other replicas return ErrNoLeader.
 func (g *Group) RaiseLevel(ctx context.Context) error {
 	if !g.IsLeader() {
@@ -50,7 +50,7 @@ func (g *Group) RaiseLevel(ctx context.Context) error {
 	}
 	var behind []string
 	for _, m := range g.Members() {
-		answer, err := g.Call(WithDryRun(ctx, false), m.ID, callLevel, nil) // releases without levels refuse it
+		answer, err := g.Call(WithDryRun(ctx, false), m.ID, callLevel, nil) // Releases without levels reject the call.
 		if err != nil || format.Parse(string(answer)) < g.cfg.Supports {
 			behind = append(behind, m.ID)
 		}

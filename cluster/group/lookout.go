@@ -13,13 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// Lookout asks the other replicas how far they are. It needs no open Group, so a replica can use it while it starts, or
-// while its disk keeps it from joining.
+// Lookout polls the other replicas for their progress. It needs no open Group, so a replica can use it during startup,
+// or while a disk failure keeps the replica from joining.
 type Lookout struct {
-	cfg    Config
-	client *peer.Caller
-	member *peer.Caller // calls as a member of group
-	group  atomic.Value // string
+	cfg          Config
+	client       *peer.Caller
+	memberClient *peer.Caller // identifies itself as a member of the group named in the next field
+	group        atomic.Value // the name of the group, as a string
 }
 
 // NewLookout returns a Lookout for the replica with the given settings. The caller must close it.
@@ -29,29 +29,29 @@ func NewLookout(c Config) (*Lookout, error) {
 		return nil, err
 	}
 	l := &Lookout{cfg: c, client: c.client("")}
-	l.member = c.clientOf(func() string { group, _ := l.group.Load().(string); return group })
+	l.memberClient = c.clientOf(func() string { group, _ := l.group.Load().(string); return group })
 	return l, nil
 }
 
 // Close closes the connections to other replicas.
 func (l *Lookout) Close() {
 	l.client.Disconnect()
-	l.member.Disconnect()
+	l.memberClient.Disconnect()
 }
 
 // Outlook summarizes what one replica has learned about the other replicas.
 type Outlook struct {
-	Led      bool   // another replica has a leader, and is current
-	Hidden   bool   // the silent replicas are a majority, which may have a leader
-	Absent   bool   // the silent replicas and those that seem to be stopped are a majority
-	Electing bool   // this replica and those that have answered are a majority
-	Applied  uint64 // the highest index that one of them has applied
-	// Age is the least of those that have a leader, but are not current; 0 = there is none.
+	Led      bool   // another replica has a leader and is up to date
+	Hidden   bool   // a majority of the voters is unreachable, but may be running and have a leader
+	Absent   bool   // a majority of the voters is unreachable or stopped
+	Electing bool   // this replica and the voters that answered form a majority
+	Applied  uint64 // the highest index that an answering replica has applied
+	// Age is the lowest age among the replicas that have a leader but are not up to date. It is 0 if there are none.
 	Age time.Duration
 }
 
-// LongQuiet is the Group.Quiet, or the age, from which another replica no longer counts as current, although Raft may
-// still wait for its leader.
+// LongQuiet is the threshold for a replica's Group.Quiet and for its reported age. A replica that reaches it no longer
+// counts as up to date, although Raft may still be waiting for the leader.
 const LongQuiet = 3 * time.Second
 
 // Progress returns the index that the replica at host:port has applied, and its Group.Quiet.
@@ -62,8 +62,9 @@ func (l *Lookout) Progress(ctx context.Context, hostport string) (applied uint64
 	return h.Applied, h.Quiet, err
 }
 
-// Poll asks the configured peers and the voters, which are host:port addresses, until ctx ends or one of them is
-// current. Without voters, it takes the peers for them. Replicas of another group than the given one count as stopped.
+// Poll queries the configured peers and the given voters (host:port addresses). It returns early if ctx is done or a
+// replica is up to date. If voters is empty, Poll assumes that the peers are the voters. Replicas that belong to a
+// different group count as stopped.
 func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out Outlook) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -113,8 +114,8 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 	return out
 }
 
-// isStopped reports whether the error of a call shows that the replica does not run: nothing listens on its port, or
-// its pod has no name. A partition usually causes timeouts and unreachable hosts instead.
+// isStopped reports whether the error of a call shows that the replica is not running: nothing listens on its port, or
+// its pod has no DNS record. A network partition usually causes timeouts and unreachable hosts instead.
 func isStopped(err error) bool {
 	var dns *net.DNSError
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &dns) && dns.IsNotFound

@@ -10,15 +10,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Each replica says itself whether it wants a vote, so replicas with different settings do not undo each other's
-// changes. A leader of an earlier release gives every replica one, and a later leader takes it back.
+// Each replica declares for itself whether it wants to be a voter, so replicas with different settings do not undo each
+// other's changes. A leader of an earlier release makes every replica a voter, and a newer leader reverts that.
 
 const callReview = "group/review"
 
-// ServesWithoutVote reports whether this replica is ready, and wants no vote.
+// ServesWithoutVote reports whether this replica is ready and is configured as a non-voter.
 func (g *Group) ServesWithoutVote() bool { return g.cfg.NoVote && g.ready.Load() }
 
-// decliners returns the IDs of the members that want no vote.
+// decliners returns the IDs of the members that do not want to be voters.
 func decliners(all []memberStatus) (ids []string) {
 	for _, s := range all {
 		if s.declines {
@@ -28,8 +28,8 @@ func decliners(all []memberStatus) (ids []string) {
 	return ids
 }
 
-// settleVote makes the leader check its members if this one has a vote that it does not want, or lacks one that it may
-// have declined before a restart. A leader that wants no vote hands over first.
+// settleVote asks the leader to review the membership if this replica's suffrage does not match Config.NoVote, which
+// may have changed with a restart. If this replica is the leader and wants no vote, it first transfers leadership.
 func (g *Group) settleVote(ctx context.Context) {
 	servers := g.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == g.id })
@@ -49,18 +49,18 @@ func (g *Group) settleVote(ctx context.Context) {
 	}
 }
 
-// handleReview makes the leader check its members once.
+// handleReview triggers one review of the membership on the leader.
 func (g *Group) handleReview(context.Context, string, []byte) ([]byte, error) {
 	g.reviewAsked.Store(true)
 	g.memberChange.Fire()
 	return nil, nil
 }
 
-// awaitVoters waits until a majority of the voters has answered messages that this leader has sent after some time.
+// awaitVoters waits until a majority of the voters has answered a message that this leader sent at or after since.
 func (g *Group) awaitVoters(ctx context.Context, since time.Time) error {
 	for {
 		answered := g.guard.answers.Wait()
-		if g.guard.answers.confirm(raft.ServerID(g.id), g.servers(), since) {
+		if g.guard.answers.hasQuorumSince(raft.ServerID(g.id), g.servers(), since) {
 			return nil
 		}
 		if g.raft.State() != raft.Leader {

@@ -10,19 +10,20 @@ import (
 // heartbeatsPerTimeout is how many heartbeats a leader sends within Config.Heartbeat.
 const heartbeatsPerTimeout = 4
 
-// pace moves Raft's heartbeats onto the grid of Tick. Raft sends them at random times, and each would wake two idle
-// processes.
+// pace aligns Raft's heartbeats with the intervals of Tick. Raft sends heartbeats at random times, and each heartbeat
+// would otherwise wake two idle processes.
 type pace struct {
-	interval  time.Duration
-	verifying atomic.Int64 // the number of checks of leadership that wait for heartbeats
-	hurried   Signal
+	interval      time.Duration
+	pendingChecks atomic.Int64 // the number of leadership checks that are waiting for heartbeats
+	suspended     Signal
 }
 
-// await holds a heartbeat until the first multiple of the interval after the last message that its follower answered.
+// await delays a heartbeat until the next multiple of the interval after last, which is the send time of the last
+// message that the follower answered.
 func (p *pace) await(last time.Time, done <-chan struct{}) {
-	hurried := p.hurried.Wait()
+	hurried := p.suspended.Wait()
 	wait := min(time.Until(last.Truncate(p.interval).Add(p.interval)), p.interval) // The clock may have jumped back.
-	if wait <= 0 || p.verifying.Load() > 0 {
+	if wait <= 0 || p.pendingChecks.Load() > 0 {
 		return
 	}
 	select {
@@ -32,9 +33,9 @@ func (p *pace) await(last time.Time, done <-chan struct{}) {
 	}
 }
 
-// hurry lets all heartbeats pass until end is called.
-func (p *pace) hurry() (end func()) {
-	p.verifying.Add(1)
-	p.hurried.Fire()
-	return func() { p.verifying.Add(-1) }
+// suspend lets all heartbeats pass without delay until end is called.
+func (p *pace) suspend() (end func()) {
+	p.pendingChecks.Add(1)
+	p.suspended.Fire()
+	return func() { p.pendingChecks.Add(-1) }
 }

@@ -24,7 +24,7 @@ func TestHeartbeatsWaitForTheGridUnlessOneIsLateOrNeeded(t *testing.T) {
 		expect("after a late answer", -time.Millisecond, 0)
 		expect("after a jump of the clock", time.Hour, p.interval)
 		var end func()
-		time.AfterFunc(time.Millisecond, func() { end = p.hurry() })
+		time.AfterFunc(time.Millisecond, func() { end = p.suspend() })
 		expect("when a check begins", 0, time.Millisecond)
 		synctest.Wait()
 		expect("during a check", 0, 0)

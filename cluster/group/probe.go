@@ -7,31 +7,32 @@ import (
 	"time"
 )
 
-// probeInterval is how often a replica that writes no entries tests its volume.
+// probeInterval is how often a replica tests its volume while it writes no log entries.
 const probeInterval = 2 * time.Second
 
-// retriedWithin is longer than the longest pause after which a leader sends rejected entries again.
-const retriedWithin = 15 * time.Second
+// retryWindow is longer than the longest time that a leader waits before it resends rejected entries.
+const retryWindow = 15 * time.Second
 
-// diskState is what a replica knows about its recent disk operations.
+// diskState holds the results of a replica's recent disk operations.
 type diskState struct {
-	wrote atomic.Bool // the log was written since the last probe
+	logWritten atomic.Bool // the log was written since the last probe
 
 	mu       sync.Mutex // guards the fields below; acquired before Group.mu
-	stuck    int        // number of operations that hang
+	hungOps  int        // number of operations that hang
 	failedAt time.Time  // when a write of the log last failed
 }
 
-// noteHang records that an operation hangs, or with nil that one has completed. The replica is unfit until all have.
+// noteHang records that a disk operation hangs or, if reason is nil, that a hung operation has completed. The replica
+// is unfit until all hung operations have completed.
 func (g *Group) noteHang(reason error) {
 	g.disk.mu.Lock()
 	defer g.disk.mu.Unlock()
 	if reason != nil {
-		g.disk.stuck++
+		g.disk.hungOps++
 	} else {
-		g.disk.stuck--
+		g.disk.hungOps--
 	}
-	if reason != nil || g.disk.stuck <= 0 {
+	if reason != nil || g.disk.hungOps <= 0 {
 		g.setUnfit(&g.hung, reason)
 	}
 }
@@ -40,7 +41,7 @@ func (g *Group) noteHang(reason error) {
 func (g *Group) noteWrite(err error) {
 	g.disk.mu.Lock()
 	defer g.disk.mu.Unlock()
-	g.disk.wrote.Store(err == nil)
+	g.disk.logWritten.Store(err == nil)
 	if err != nil {
 		g.disk.failedAt = time.Now()
 		g.setUnfit(&g.unlogged, writeFailed("the log", err))
@@ -50,8 +51,8 @@ func (g *Group) noteWrite(err error) {
 	g.setUnfit(&g.unwritable, nil)
 }
 
-// probeVolume tests the volume while the log is not written. So a volume that is read-only or hangs is found before a
-// change needs it, and one that has recovered is found without a leader.
+// probeVolume makes test writes to the volume while the log is idle. It detects a read-only or hung volume before a
+// change needs the volume, and detects a recovered volume even without a leader.
 func (g *Group) probeVolume(ctx context.Context) {
 	for {
 		select {
@@ -59,19 +60,19 @@ func (g *Group) probeVolume(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if g.disk.wrote.Swap(false) {
+		if g.disk.logWritten.Swap(false) {
 			continue
 		}
 		done := g.machine.watch("a test write")
 		err := g.cfg.probe(g.dir)
 		done()
-		g.noteProbe(err)
+		g.recordProbe(err)
 	}
 }
 
-// noteProbe records the result of a probe. A probe may succeed while the log's own file still fails, so it stands in
-// for a write of the log only if no leader is going to cause one.
-func (g *Group) noteProbe(err error) {
+// recordProbe records the result of a test write. A test write may succeed while writes to the log file still fail. So
+// a success clears a log failure only if no leader is going to retry the log write.
+func (g *Group) recordProbe(err error) {
 	if err != nil {
 		g.setUnfit(&g.unwritable, writeFailed("to "+g.cfg.Dir, err))
 		return
@@ -80,7 +81,7 @@ func (g *Group) noteProbe(err error) {
 	_, leader := g.raft.LeaderWithID()
 	g.disk.mu.Lock()
 	defer g.disk.mu.Unlock()
-	if leader == "" || time.Since(g.disk.failedAt) > retriedWithin {
+	if leader == "" || time.Since(g.disk.failedAt) > retryWindow {
 		g.setUnfit(&g.unlogged, nil)
 	}
 }

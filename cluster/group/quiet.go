@@ -11,41 +11,42 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// After delays, Raft keeps a leader that is cut off for up to Config.MaxHeartbeat, and so do its followers. Whoever
-// must know sooner whether changes arrive asks how long the group has been quiet.
+// After delays have raised the timeout, a partitioned leader and its followers keep their roles for up to
+// Config.MaxHeartbeat. Callers that must know sooner whether changes still arrive use Quiet.
 
-// Quiet returns for how long a follower has not heard from a leader, or a leader from a majority of the voters. If
-// Config.Heartbeat is above a second, heartbeats are rarer, and the longer gap between them does not count.
+// Quiet returns the time since this follower last heard from a leader, or since this leader last heard from a majority
+// of the voters. If Config.Heartbeat exceeds a second, heartbeats are less frequent, and Quiet subtracts the extra time
+// between them.
 func (g *Group) Quiet() time.Duration { return g.quiet(g.raft) }
 
-// quiet is Quiet for callers that may run while Raft starts.
+// quiet is like Quiet, for callers that may run before g.raft is set.
 func (g *Group) quiet(r *raft.Raft) time.Duration {
 	quiet := time.Since(r.LastContact())
 	if r.State() == raft.Leader {
-		quiet = g.guard.answers.quiet(raft.ServerID(g.id), r.GetConfiguration().Configuration().Servers)
+		quiet = g.guard.answers.quorumAge(raft.ServerID(g.id), r.GetConfiguration().Configuration().Servers)
 	}
 	gap := max(g.cfg.Heartbeat-time.Second, 0) / heartbeatsPerTimeout
 	return max(quiet-gap, 0)
 }
 
-// answers holds when each member last answered this replica as its leader.
+// answers records when each member last answered this replica's messages as leader.
 type answers struct {
-	Signal          // fires after each answer
-	last   sync.Map // when it arrived
-	asked  sync.Map // when its message was sent
+	Signal              // fires after each answer
+	receivedAt sync.Map // by member: when its last answer arrived
+	asked      sync.Map // by member: when the message that it last answered was sent
 }
 
-func (a *answers) record(id raft.ServerID) { a.last.Store(id, time.Now()) }
+func (a *answers) record(id raft.ServerID) { a.receivedAt.Store(id, time.Now()) }
 
-// recordAsked notes that a member has answered a message that was sent at some time. Heartbeats and entries may
-// overtake each other, which only delays a confirmation.
+// recordAsked records the send time of a message that a member has answered. Heartbeats and entries may overtake each
+// other, so the time may go back, but that only delays a confirmation.
 func (a *answers) recordAsked(id raft.ServerID, sent time.Time) {
 	a.asked.Store(id, sent)
 	a.Fire()
 }
 
-// confirm reports whether a majority of the voters has answered messages that were sent after some time.
-func (a *answers) confirm(leader raft.ServerID, servers []raft.Server, since time.Time) bool {
+// hasQuorumSince reports whether a majority of the voters has answered a message that was sent at or after since.
+func (a *answers) hasQuorumSince(leader raft.ServerID, servers []raft.Server, since time.Time) bool {
 	voters, confirmed := 0, 0
 	for _, s := range servers {
 		if s.Suffrage != raft.Voter {
@@ -59,11 +60,12 @@ func (a *answers) confirm(leader raft.ServerID, servers []raft.Server, since tim
 	return confirmed >= majority(voters)
 }
 
-// quiet returns the time within which a majority of the voters has answered. The leader counts as one of them.
-func (a *answers) quiet(leader raft.ServerID, servers []raft.Server) time.Duration {
+// quorumAge returns the shortest period, ending now, in which a majority of the voters has answered. The leader counts
+// toward the majority.
+func (a *answers) quorumAge(leader raft.ServerID, servers []raft.Server) time.Duration {
 	var ages []time.Duration
 	for _, s := range servers {
-		switch at, answered := a.last.Load(s.ID); {
+		switch at, answered := a.receivedAt.Load(s.ID); {
 		case s.Suffrage != raft.Voter:
 		case s.ID == leader:
 			ages = append(ages, 0)

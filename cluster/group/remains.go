@@ -13,18 +13,20 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// remains describes what is still of use on the disk of a damaged replica. It is part of its hello.
+// remains describes which parts of a damaged replica's disk are still usable. The replica sends it in its hello.
 type remains struct {
-	Checked bool `json:"checked,omitempty"` // the other fields are known
-	// Needs is the oldest index of a store that its log continues, if it needs another store; 0 = none would do.
+	Checked bool `json:"checked,omitempty"` // the disk was examined, so the other fields are valid
+	// Needs is the lowest index that a replacement store must have reached for this replica's log to continue it. It is
+	// 0 if a replacement store is not needed or would not help.
 	Needs uint64 `json:"needs,omitempty"`
-	// Keeps is how far its own store and its log reach; zero = the store is of no use. The term is 0 if it is not known.
+	// Keeps is the last position that the replica's own store and log reach together. It is zero if the store is
+	// unusable. Its term is 0 if the term is unknown.
 	Keeps        position `json:"keeps,omitzero"`
 	LacksHistory bool     `json:"lacksHistory,omitempty"`
 }
 
-// examine finds out what remains on a damaged disk. logs is nil if the log cannot be opened.
-func (c Config) examine(d *directory, logs *wal.WAL) *remains {
+// examineDisk determines which parts of a damaged disk are usable. logs is nil if the log cannot be opened.
+func (c Config) examineDisk(d *directory, logs *wal.WAL) *remains {
 	r := &remains{Checked: true}
 	if c.StoreDir == "" || isMarked(c.Dir, divergedFile) {
 		return r
@@ -32,7 +34,7 @@ func (c Config) examine(d *directory, logs *wal.WAL) *remains {
 	s, whole, unusable := store.Rescue(c.StoreDir, "")
 	if m, err := d.membership(); err == nil && m.Joined && cmp.Or(m.Pod, c.Pod) == c.Pod && logs != nil &&
 		isMarked(c.Dir, storeMarkFile) {
-		r.Needs = oldestContinued(d, logs, s.Index)
+		r.Needs = minStoreIndex(d, logs, s.Index)
 	}
 	if unusable == nil && s.Index > 0 {
 		r.Keeps = readTail(d, logs, s.Index, func(*raft.Log) {})
@@ -41,7 +43,7 @@ func (c Config) examine(d *directory, logs *wal.WAL) *remains {
 	return r
 }
 
-// withLog calls f with the log of a replica that has not opened its group, or with nil if the log cannot be opened.
+// withLog opens the log of a replica whose Group is not open, and passes it to f. It passes nil if opening fails.
 func (c Config) withLog(d *directory, f func(*wal.WAL)) {
 	files := c.Files
 	if files == nil {
@@ -54,8 +56,8 @@ func (c Config) withLog(d *directory, f func(*wal.WAL)) {
 	f(logs)
 }
 
-// soundEntry returns an entry of a log, or nil if it is missing or damaged.
-func soundEntry(logs *wal.WAL, index uint64) *raft.Log {
+// intactEntry returns the log entry at index, or nil if the entry is missing or damaged.
+func intactEntry(logs *wal.WAL, index uint64) *raft.Log {
 	var entry raft.Log
 	if logs == nil || logs.GetLog(index, &entry) != nil || !intactFrame(index, &entry) ||
 		entry.Type == raft.LogCommand && !store.IsIntact(entry.Data) {
@@ -64,10 +66,10 @@ func soundEntry(logs *wal.WAL, index uint64) *raft.Log {
 	return &entry
 }
 
-// oldestContinued returns the oldest index at which a store has, together with a log, all that the replica has ever
-// acknowledged. It returns 0 if that is not known, as when the log ends before the index that the damaged store has
-// applied: a zeroed block looks like the end of a log.
-func oldestContinued(d *directory, logs *wal.WAL, applied uint64) uint64 {
+// minStoreIndex returns the lowest index that a replacement store must have reached so that the store and the log
+// together hold every entry that the replica has acknowledged. It returns 0 if that index is unknown. For example, the
+// log may end before the index that the damaged store has applied, because a zeroed block looks like the end of a log.
+func minStoreIndex(d *directory, logs *wal.WAL, applied uint64) uint64 {
 	var snapshots []received
 	term, err := logs.GetUint64(keyCurrentTerm)
 	last, lastErr := logs.LastIndex()
@@ -76,10 +78,11 @@ func oldestContinued(d *directory, logs *wal.WAL, applied uint64) uint64 {
 		return 0
 	}
 	index := last
-	for index > 0 && soundEntry(logs, index) != nil {
+	for index > 0 && intactEntry(logs, index) != nil {
 		index--
 	}
-	if last > 0 && index == last { // Raft does not start without the last entry, so the store must replace the log.
+	// Raft cannot start with a damaged last entry, so the store must replace the whole log.
+	if last > 0 && index == last {
 		index++
 	}
 	for _, s := range snapshots {
@@ -91,16 +94,17 @@ func oldestContinued(d *directory, logs *wal.WAL, applied uint64) uint64 {
 	return max(index, 1)
 }
 
-// readTail passes the sound entries that follow a store's index to visit, and returns where they end.
+// readTail calls visit for each intact log entry after the index applied. It stops at the first missing or damaged
+// entry, and returns the last position that it reached.
 func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)) position {
 	term, received := d.receivedTerm(applied)
-	if entry := soundEntry(logs, applied); entry != nil && received && entry.Term != term {
-		return position{term, applied} // The log is from before that snapshot.
+	if entry := intactEntry(logs, applied); entry != nil && received && entry.Term != term {
+		return position{term, applied} // The log predates the snapshot that was received at this index.
 	} else if entry != nil {
 		term = entry.Term
 	}
 	for end := (position{term, applied}); ; {
-		entry := soundEntry(logs, end.Index+1)
+		entry := intactEntry(logs, end.Index+1)
 		if entry == nil {
 			return end
 		}
@@ -109,8 +113,8 @@ func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)
 	}
 }
 
-// examineRunning updates what a running replica knows about its damage. Only a recovery needs current results, so one
-// examination is enough while the group has a leader.
+// examineRunning refreshes g.remains on a running replica that is damaged. Only a recovery needs current results, so
+// one examination is enough while the group has a leader.
 func (g *Group) examineRunning(hasLeader bool) {
 	if g.damage() == nil {
 		return
@@ -118,20 +122,21 @@ func (g *Group) examineRunning(hasLeader bool) {
 	now := examined{g.cfg.Store.Applied(), g.raft.LastIndex(), isMarked(g.cfg.Dir, storeMarkFile)}
 	if g.remains.Load() == nil || now.storeMarked != g.examined.storeMarked || !hasLeader && now != g.examined {
 		g.examined = now
-		g.remains.Store(g.cfg.examine(g.dir, g.wal))
+		g.remains.Store(g.cfg.examineDisk(g.dir, g.wal))
 	}
 }
 
-// examined identifies the state of a disk at an examination.
+// examined identifies the state of the disk at the last examination, so that an unchanged disk is not examined again.
 type examined struct {
 	applied, last uint64
 	storeMarked   bool
 }
 
-// isDamaged reports whether a replica needs another state. Earlier releases only say that it does not vote.
+// isDamaged reports whether a replica's state must be replaced. Earlier releases do not set Damage, and report only
+// that they do not vote.
 func (h hello) isDamaged() bool { return h.Damage != nil || !h.Votes && !h.Lends && h.Applied > 0 }
 
-// keeps returns how far a recovery on a replica would reach.
+// keeps returns the last log position that a recovery on this replica would preserve.
 func (h hello) keeps() position {
 	switch {
 	case h.Damage != nil:
@@ -142,14 +147,14 @@ func (h hello) keeps() position {
 	return h.Last
 }
 
-// mayOutdo reports whether a store without a log has committed entries that another replica has not applied. The log
-// of that one may hold others at the same indices, which were never committed.
+// mayOutdo reports whether h is a damaged replica without a usable log whose store has committed entries that other has
+// not applied. The log of other may hold different, uncommitted entries at the same indices.
 func (h hello) mayOutdo(other hello) bool {
 	return h.Damage != nil && h.keeps().Term == 0 && other.Damage == nil && h.keeps().Index > other.Applied &&
 		h.Generation >= other.Generation
 }
 
-// lenders returns the replicas whose store a damaged replica can continue with, the newest first.
+// lenders returns the peers whose store can replace the damaged store of h, the most up to date first.
 func (h hello) lenders(answers []hello) []hello {
 	all := slices.DeleteFunc(slices.Clone(answers), func(from hello) bool {
 		return h.Damage == nil || h.Damage.Needs == 0 || !from.Lends || from.Applied < h.Damage.Needs ||
@@ -159,13 +164,13 @@ func (h hello) lenders(answers []hello) []hello {
 	return all
 }
 
-// isRepairing reports whether a damaged replica is about to get a store, or does not know yet what it has.
+// isRepairing reports whether a damaged replica is about to fetch a store, or has not examined its disk yet.
 func (h hello) isRepairing(answers []hello) bool {
 	return h.Damage != nil && !h.Damage.Checked || len(h.lenders(answers)) > 0
 }
 
-// bestCopy returns the replica on which a recovery keeps most; of equal ones, the first. A store without a log has no
-// term, so it wins only by a higher index.
+// bestCopy returns the replica on which a recovery would preserve the most data. In a tie, it returns the first. A
+// store without a log has no known term, so it wins only if its index is higher.
 func bestCopy(all []hello) hello {
 	usable := slices.DeleteFunc(slices.Clone(all), func(h hello) bool { return h.keeps().Index == 0 })
 	if len(usable) == 0 {

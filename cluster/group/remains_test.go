@@ -264,7 +264,7 @@ func TestALogWithAGapContinuesNoOlderStore(t *testing.T) {
 	}
 	c, _ := n.cfg.withDefaults()
 	c.withLog(&directory{path: c.Dir}, func(logs *wal.WAL) {
-		if last, _ := logs.LastIndex(); oldestContinued(&directory{path: c.Dir}, logs, last+1) != 0 {
+		if last, _ := logs.LastIndex(); minStoreIndex(&directory{path: c.Dir}, logs, last+1) != 0 {
 			t.Error("a log that ends before its store keeps its vote")
 		}
 	})

@@ -17,20 +17,20 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// A recovery on a damaged replica cannot rely on its log or its small files. It makes a backup of what remains, which
-// is the store with the sound entries after it, and restores that.
+// A recovery on a damaged replica cannot rely on the log or the metadata files. It builds a backup from the store and
+// the intact log entries that follow it, and then restores that backup.
 
 func rescuedDir(storeDir string) string { return storeDir + ".rescued" }
 
-// isRescuing reports whether a recovery was interrupted after it had made its copy.
+// isRescuing reports whether a recovery was interrupted after it had copied the usable state.
 func (c Config) isRescuing() bool {
 	_, err := os.Stat(rescuedDir(c.StoreDir))
 	return c.StoreDir != "" && err == nil
 }
 
-// isOvertaken reports whether an interrupted recovery may not be finished any more: the group was recovered elsewhere,
-// or this replica has got another store, as it does under an earlier release.
-func (c Config) isOvertaken(answers []hello) bool {
+// isRescueObsolete reports whether an interrupted recovery must be abandoned. That is the case if the group was
+// recovered on another replica, or if this replica has since got a new store, which happens under an earlier release.
+func (c Config) isRescueObsolete(answers []hello) bool {
 	copied, err := os.Stat(rescuedDir(c.StoreDir))
 	if err != nil || recoveryRequested(c.Dir) {
 		return false
@@ -41,14 +41,14 @@ func (c Config) isOvertaken(answers []hello) bool {
 	})
 }
 
-// rescueIfRequested carries out a requested recovery, and reports whether it did. It drops a request that would do
-// harm.
+// rescueIfRequested carries out a requested recovery, and reports whether it did. It discards the request if a recovery
+// would do harm.
 func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 	if !recoveryRequested(c.Dir) && !c.isRescuing() {
 		return false, nil
 	}
 	led := c.liveLeader(answers) != ""
-	if led || c.isOvertaken(answers) || !c.isRescuing() && c.describeDamaged(d).keeps().Index == 0 {
+	if led || c.isRescueObsolete(answers) || !c.isRescuing() && c.describeDamaged(d).keeps().Index == 0 {
 		c.Logger.Error("the recovery request is ignored: the group has a leader or has gone on, or this replica has " +
 			"no usable store")
 		return false, errors.Join(os.RemoveAll(rescuedDir(c.StoreDir)), os.RemoveAll(recoveryPath(c.Dir)))
@@ -63,11 +63,11 @@ func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 // rescue recovers the group on this damaged replica.
 func (c Config) rescue(d *directory, answers []hello) error {
 	if !c.isRescuing() {
-		if err := c.copyRemains(d); err != nil {
+		if err := c.copyUsableState(d); err != nil {
 			return err
 		}
 	}
-	if damage(c.Dir) != nil { // Otherwise an earlier attempt has moved it.
+	if damage(c.Dir) != nil { // Otherwise an earlier attempt has already moved the state aside.
 		if err := c.moveStateAside(); err != nil {
 			return err
 		}
@@ -77,11 +77,12 @@ func (c Config) rescue(d *directory, answers []hello) error {
 		return err
 	}
 	defer func() { _ = fresh.close() }()
-	return adopt(c, fresh, rescuedDir(c.StoreDir), nextGeneration(answers))
+	return adoptStore(c, fresh, rescuedDir(c.StoreDir), nextGeneration(answers))
 }
 
-// copyRemains writes a store with all that remains. As in every recovery, the last entries count as committed.
-func (c Config) copyRemains(d *directory) error {
+// copyUsableState writes a new store from the readable part of the old store and the intact log entries after it. As in
+// every recovery, the last entries are treated as committed.
+func (c Config) copyUsableState(d *directory) error {
 	unfinished := rescuedDir(c.StoreDir) + ".new"
 	defer func() { _ = os.RemoveAll(unfinished) }()
 	if _, _, err := store.Rescue(c.StoreDir, unfinished); err != nil {
@@ -106,7 +107,7 @@ func (c Config) copyRemains(d *directory) error {
 	return atomicfile.Rename(unfinished, rescuedDir(c.StoreDir))
 }
 
-// nextGeneration returns a generation after that of every replica.
+// nextGeneration returns a generation number that is higher than every replica's generation.
 func nextGeneration(answers []hello) uint64 {
 	generation := uint64(time.Now().UnixMilli())
 	for _, h := range answers {

@@ -18,18 +18,18 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// A group whose disks are all lost can continue with the store of a backup. RequestRestore puts that store beside the
-// empty one of a replica, and Restore moves it into place at the replica's next start. To Raft, it is a snapshot in
-// which this replica is the only voter, so the log continues above its index, and the others join as new replicas. As
-// after a recovery, the group keeps its ID and gets a new generation.
+// A group that has lost all its disks can continue from a backup of the store. RequestRestore puts the backup next to a
+// replica's empty store, and Restore moves it into place at the replica's next start. Raft sees the backup as a
+// snapshot in which this replica is the only voter. So the log continues after the backup's index, and the peers join
+// as new replicas. As after a recovery, the group keeps its ID and gets a new generation.
 
-// ErrHasState means that a backup is not restored, because that would replace the state of a group.
+// ErrHasState means that a backup was not restored, because it would replace the state of an existing group.
 var ErrHasState = errors.New("a backup is restored only into a new installation, and this one is in use")
 
 func restoreDir(storeDir string) string { return storeDir + ".restore" }
 
-// RequestRestore makes the replica whose Config.StoreDir is storeDir begin with a store's file, which has passed
-// store.Inspect.
+// RequestRestore makes the replica whose Config.StoreDir is storeDir restore a backup at its next start. file is the
+// backup's store file, which must have passed store.Inspect.
 func RequestRestore(storeDir string, file io.Reader) error {
 	unfinished := restoreDir(storeDir) + ".new"
 	defer func() { _ = os.RemoveAll(unfinished) }()
@@ -50,14 +50,15 @@ func RequestRestore(storeDir string, file io.Reader) error {
 }
 
 // CheckRestore returns an error unless a backup may be restored on the running replica that c describes. All peers must
-// answer, and none may have any state. Only the first peer accepts a backup, so that two cannot be restored at once.
+// answer, and none may have any state. Only the first peer accepts a backup, so that two backups cannot be restored at
+// once.
 func CheckRestore(ctx context.Context, c Config) error {
 	c, err := c.withDefaults()
 	if err != nil {
 		return err
 	}
 	answers, silent := survey(ctx, c, c.Peers)
-	if err := checkEmpty(answers); err != nil {
+	if err := checkNoState(answers); err != nil {
 		return err
 	}
 	if c.Advertise != c.Peers[0] {
@@ -70,7 +71,7 @@ func CheckRestore(ctx context.Context, c Config) error {
 	return nil
 }
 
-func checkEmpty(answers []hello) error {
+func checkNoState(answers []hello) error {
 	for _, h := range answers {
 		if last := max(h.Applied, h.Last.Index); last > 0 || h.Damage != nil {
 			return fmt.Errorf("%w: %s has the state of group %s, up to index %d", ErrHasState, peer.PodOf(h.ID),
@@ -100,24 +101,24 @@ func Restore(ctx context.Context, c Config) error {
 		return fmt.Errorf("restoring a backup: %w", err)
 	}
 	answers, _ := survey(ctx, c, c.others())
-	if err := checkEmpty(append(answers, hello{ID: c.Pod + "-00000000", ClusterID: own.Group,
+	if err := checkNoState(append(answers, hello{ID: c.Pod + "-00000000", ClusterID: own.Group,
 		Applied: own.Index})); err != nil {
 		return errors.Join(fmt.Errorf("%w; the request is dropped, and the next start continues without the backup",
 			err), os.RemoveAll(restoreDir(c.StoreDir)))
 	}
-	if err := adopt(c, dir, restoreDir(c.StoreDir), nextGeneration(nil)); err != nil {
+	if err := adoptStore(c, dir, restoreDir(c.StoreDir), nextGeneration(nil)); err != nil {
 		return fmt.Errorf("restoring a backup: %w", err)
 	}
 	c.Logger.Warn("a backup is restored with this replica as the only voter; the others join it")
 	return nil
 }
 
-// restoredTerm is the term of a restored store. No replica has an earlier log to compare it with.
+// restoredTerm is the Raft term of a restored store. It can start at 1, because no replica has an earlier log.
 const restoredTerm = 1
 
-// adopt makes the store in directory from that of this replica, as the only voter of a generation. The store moves
-// last: after a crash, the next start repeats everything.
-func adopt(c Config, dir *directory, from string, generation uint64) error {
+// adoptStore installs the store in the directory from as this replica's store, and makes the replica the only voter of
+// the given generation. It moves the store last, so after a crash the next start repeats all steps.
+func adoptStore(c Config, dir *directory, from string, generation uint64) error {
 	incarnation, err := dir.incarnation()
 	if err != nil {
 		return err

@@ -9,15 +9,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// checkedStore is a StateMachine that knows what it holds. *store.Store implements it.
+// checkedStore is a StateMachine that can verify and hash its contents. *store.Store implements it.
 type checkedStore interface {
 	// Watch returns an error as soon as it finds damage, or nil when ctx ends.
 	Watch(ctx context.Context) error
-	// ContentsAt returns a hash of the values that the state had at an index, "" if it is not known.
+	// ContentsAt returns a hash of the state's values at an index, or "" if the hash is unknown.
 	ContentsAt(index uint64) string
 }
 
-// watchStore has the state replaced if the store finds damage.
+// watchStore marks the state for replacement if the store detects damage.
 func (g *Group) watchStore(ctx context.Context) {
 	if s, ok := g.cfg.Store.(checkedStore); ok {
 		if err := s.Watch(ctx); err != nil {
@@ -26,15 +26,15 @@ func (g *Group) watchStore(ctx context.Context) {
 	}
 }
 
-// scrubInterval is how often a replica checks its small files, and compareEvery after how many of these checks it
-// compares its state with that of the others.
+// A replica checks its metadata files every scrubInterval. After every scrubsPerComparison checks, it also compares its
+// state with its peers' states.
 const (
-	scrubInterval = 10 * time.Second
-	compareEvery  = 6
+	scrubInterval       = 10 * time.Second
+	scrubsPerComparison = 6
 )
 
-// scrub looks for damage outside of the store while this replica runs, so that it is repaired before a start needs
-// the files.
+// scrub periodically checks the files outside the store for damage, so that they are repaired before the next start
+// needs them.
 func (g *Group) scrub(ctx context.Context) {
 	for round := 1; ; round++ {
 		select {
@@ -46,13 +46,13 @@ func (g *Group) scrub(ctx context.Context) {
 			g.ReplaceState(err)
 			return
 		}
-		if round%compareEvery == 0 && g.ready.Load() {
+		if round%scrubsPerComparison == 0 && g.ready.Load() {
 			g.compareSoon(g.cfg.Store.Applied())
 		}
 	}
 }
 
-// asDamaged turns damage of a bbolt file into ErrDamaged.
+// asDamaged wraps err in ErrDamaged if err reports a damaged bbolt file.
 func asDamaged(err error) error {
 	if errors.Is(err, boltfile.ErrDamaged) {
 		return fmt.Errorf("%w: %w", ErrDamaged, err)

@@ -14,16 +14,18 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// errStale means that a message was not sent, because its connection was given up while it was idle.
-var errStale = errors.New("the connection was closed while it was idle")
+// errStaleConn means that a message was not sent, because its connection was closed while it was idle.
+var errStaleConn = errors.New("the connection was closed while it was idle")
 
-// stream implements raft.StreamLayer. It notices connections that fall silent, which Raft's transport does not:
+// stream implements raft.StreamLayer. It detects stalled connections, and so works around three problems in Raft's
+// transport:
 //
-//   - The transport keeps idle connections forever, and spends a timeout or an election on each one whose peer is gone.
-//     So all connections to a peer are closed if one of them fails, and none is used again after a long silence.
-//   - A snapshot gets ten seconds for each 256 KiB, which adds up to hours, and its receiver waits without a limit.
-//     Meanwhile the sender sends that follower no entries, and the receiver neither votes nor stands for election.
-//   - Any other message gets ten seconds in all, which is too little for a large one on a slow link.
+//   - The transport keeps idle connections forever, and each connection to a dead peer costs a timeout or an election.
+//     So stream closes all connections to a peer if one fails, and reuses no connection after a long silence.
+//   - The timeout for a snapshot is ten seconds per 256 KiB, which adds up to hours, and the receiver waits without a
+//     limit. During that time the sender sends no entries to that follower, and the follower neither votes nor stands
+//     for election.
+//   - The timeout for any other message is ten seconds in total, which is too short for a large message on a slow link.
 type stream struct {
 	net.Listener
 	dial func(address string) (net.Conn, error)
@@ -35,9 +37,9 @@ type stream struct {
 
 // peerConns are the connections that this replica has dialed to one peer. stream.mu guards the fields.
 type peerConns struct {
-	open   []*outbound
-	dialed time.Time // when the newest one was established
-	heard  time.Time // when something last arrived on any of them
+	open       []*outboundConn
+	dialedAt   time.Time // when the newest connection was established
+	lastReadAt time.Time // when data last arrived on any of the connections
 }
 
 func newStream(l net.Listener, dial func(address string) (net.Conn, error)) *stream {
@@ -60,7 +62,7 @@ func (s *stream) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &inbound{Conn: c}, nil
+	return &inboundConn{Conn: c}, nil
 }
 
 // Dial implements raft.StreamLayer.
@@ -72,7 +74,7 @@ func (s *stream) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		abort(conn)
+		abortConn(conn)
 		return nil, ErrClosed
 	}
 	p := s.peers[to]
@@ -81,16 +83,16 @@ func (s *stream) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) 
 		s.peers[to] = p
 	}
 	p.closeIfSilent()
-	c := &outbound{Conn: conn, mu: &s.mu, peer: p}
-	p.open, p.dialed, p.heard = append(p.open, c), time.Now(), time.Now()
+	c := &outboundConn{Conn: conn, mu: &s.mu, peer: p}
+	p.open, p.dialedAt, p.lastReadAt = append(p.open, c), time.Now(), time.Now()
 	return c, nil
 }
 
-// send runs an exchange of the transport with a peer, and repeats it for each stale connection that the transport
-// picks. It returns how long the answer took, without the time to connect.
+// send calls exchange, which makes one request to a peer, and retries whenever the transport picks a stale connection.
+// It returns the response time, excluding the time to connect.
 func (s *stream) send(to raft.ServerAddress, exchange func() error) (took time.Duration, err error) {
 	began := time.Now()
-	for err = errStale; errors.Is(err, errStale); {
+	for err = errStaleConn; errors.Is(err, errStaleConn); {
 		err = exchange()
 	}
 	if err != nil {
@@ -98,10 +100,11 @@ func (s *stream) send(to raft.ServerAddress, exchange func() error) (took time.D
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return min(time.Since(began), time.Since(s.peers[to].dialed)), nil
+	return min(time.Since(began), time.Since(s.peers[to].dialedAt)), nil
 }
 
-// disconnect ends all exchanges that this replica has begun, and refuses new ones. Raft's shutdown waits for them.
+// disconnect aborts all outgoing requests and refuses new connections. Raft's shutdown would otherwise wait for the
+// requests.
 func (s *stream) disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,54 +115,54 @@ func (s *stream) disconnect() {
 }
 
 func (p *peerConns) closeIfSilent() {
-	if time.Since(p.heard) > peer.RaftTimeout {
+	if time.Since(p.lastReadAt) > peer.RaftTimeout {
 		p.closeAll()
 	}
 }
 
 func (p *peerConns) closeAll() {
 	for _, c := range p.open {
-		abort(c.Conn)
+		abortConn(c.Conn)
 	}
 	p.open = nil
 }
 
-// abort closes a connection without waiting for its peer.
-func abort(c net.Conn) {
+// abortConn closes a connection without waiting for its peer.
+func abortConn(c net.Conn) {
 	if encrypted, ok := c.(*tls.Conn); ok {
 		c = encrypted.NetConn()
 	}
 	_ = c.Close()
 }
 
-// outbound is a connection on which this replica sends requests, one at a time.
-type outbound struct {
+// outboundConn is a connection on which this replica sends requests, one at a time.
+type outboundConn struct {
 	net.Conn
 	mu   *sync.Mutex // the stream's mutex
 	peer *peerConns
 
-	begins   bool      // the next write is the first of a request
-	deadline time.Time // when the answer is due
+	atRequestStart bool      // the next Write starts a new request
+	deadline       time.Time // when the answer is due
 }
 
 // SetDeadline implements net.Conn. The transport calls it before each request.
-func (c *outbound) SetDeadline(t time.Time) error {
-	c.begins, c.deadline = true, t
+func (c *outboundConn) SetDeadline(t time.Time) error {
+	c.atRequestStart, c.deadline = true, t
 	return nil
 }
 
-// Write implements net.Conn. A request may take any time as long as it advances.
-func (c *outbound) Write(b []byte) (written int, err error) {
-	if c.begins && c.isStale() {
-		return 0, errStale
+// Write implements net.Conn. A request may take any amount of time as long as it makes progress.
+func (c *outboundConn) Write(b []byte) (written int, err error) {
+	if c.atRequestStart && c.isStale() {
+		return 0, errStaleConn
 	}
-	c.begins = false
-	for piece := range slices.Chunk(b, peer.WritePiece) {
+	c.atRequestStart = false
+	for piece := range slices.Chunk(b, peer.WriteChunkSize) {
 		_ = c.SetWriteDeadline(time.Now().Add(peer.RaftTimeout)) // if this fails, so does the write
 		n, err := c.Conn.Write(piece)
 		written += n
 		if err != nil {
-			c.fail()
+			c.closePeerConns()
 			return written, err
 		}
 	}
@@ -169,39 +172,40 @@ func (c *outbound) Write(b []byte) (written int, err error) {
 	return written, nil
 }
 
-// Read implements net.Conn. A follower may take long to restore a snapshot. If it is lost meanwhile, a heartbeat fails,
-// which closes this connection too.
-func (c *outbound) Read(b []byte) (int, error) {
+// Read implements net.Conn. The deadline can be long, because a follower may need a long time to restore a snapshot. If
+// the follower dies in that time, a heartbeat fails, which closes this connection too.
+func (c *outboundConn) Read(b []byte) (int, error) {
 	_ = c.SetReadDeadline(c.deadline) // if this fails, so does the read
 	n, err := c.Conn.Read(b)
 	if err != nil {
-		c.fail()
+		c.closePeerConns()
 		return n, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.peer.heard = time.Now()
+	c.peer.lastReadAt = time.Now()
 	return n, nil
 }
 
 // Close implements net.Conn.
-func (c *outbound) Close() error {
+func (c *outboundConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.peer.open = slices.DeleteFunc(c.peer.open, func(other *outbound) bool { return other == c })
-	abort(c.Conn)
+	c.peer.open = slices.DeleteFunc(c.peer.open, func(other *outboundConn) bool { return other == c })
+	abortConn(c.Conn)
 	return nil
 }
 
-func (c *outbound) isStale() bool {
+func (c *outboundConn) isStale() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.peer.closeIfSilent()
 	return !slices.Contains(c.peer.open, c)
 }
 
-// fail closes all connections to the peer, unless this one has failed because that was done before.
-func (c *outbound) fail() {
+// closePeerConns closes all connections to the peer after c has failed. It does nothing if c was already closed by an
+// earlier closeAll.
+func (c *outboundConn) closePeerConns() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if slices.Contains(c.peer.open, c) {
@@ -209,15 +213,15 @@ func (c *outbound) fail() {
 	}
 }
 
-// inbound is a connection on which this replica answers requests. It may be idle for any time, which TCP keepalive
-// watches, but a request that has begun must advance.
-type inbound struct {
+// inboundConn is a connection on which this replica answers requests. It may stay idle indefinitely, because TCP
+// keepalive detects a dead peer. But a request that has started must keep making progress.
+type inboundConn struct {
 	net.Conn
 	inRequest bool
 }
 
 // Read implements net.Conn.
-func (c *inbound) Read(b []byte) (int, error) {
+func (c *inboundConn) Read(b []byte) (int, error) {
 	var deadline time.Time
 	if c.inRequest {
 		deadline = time.Now().Add(peer.RaftTimeout)
@@ -226,13 +230,13 @@ func (c *inbound) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.inRequest = true
 	if err != nil {
-		abort(c.Conn) // Raft would wait again, to discard the rest of a snapshot
+		abortConn(c.Conn) // Otherwise Raft would block again while it discards the rest of a snapshot.
 	}
 	return n, err
 }
 
 // Write implements net.Conn.
-func (c *inbound) Write(b []byte) (int, error) {
+func (c *inboundConn) Write(b []byte) (int, error) {
 	c.inRequest = false
 	return c.Conn.Write(b)
 }

@@ -25,8 +25,8 @@ type wire struct {
 
 // newWire returns a wire whose follower takes restore to restore a snapshot.
 func newWire(t *testing.T, restore time.Duration) *wire {
-	w, log, accepted := &wire{received: make(chan error, 1)}, slog.New(slog.DiscardHandler), peer.NewQueue("follower")
-	s := newStream(peer.NewQueue("leader"), func(string) (net.Conn, error) {
+	w, log, accepted := &wire{received: make(chan error, 1)}, slog.New(slog.DiscardHandler), peer.NewConnQueue("follower")
+	s := newStream(peer.NewConnQueue("leader"), func(string) (net.Conn, error) {
 		ours, near := net.Pipe()
 		far, theirs := net.Pipe()
 		go w.carry(t, far, near, w.losses.Load())

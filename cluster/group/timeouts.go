@@ -14,18 +14,20 @@ import (
 
 const callBackoff = "group/backoff"
 
-// Timeout returns how long a leader may currently be silent before the others elect a new one: Config.Heartbeat, or up
-// to Config.MaxHeartbeat while replicas are slow.
+// Timeout returns how long a leader may currently be silent before the followers elect a new leader. It is
+// Config.Heartbeat, or up to Config.MaxHeartbeat while replicas are slow.
 func (g *Group) Timeout() time.Duration { return g.backoff.timeout() }
 
-// watchTimeouts keeps Raft's timeouts at what backoff decides, and shares the needs of this replica with the others.
+// watchTimeouts applies the timeout that backoff computes to Raft, and tells the peers which timeout this replica
+// needs.
 func (g *Group) watchTimeouts(ctx context.Context) {
 	for last := g.cfg.Heartbeat; ; {
 		wait := Tick(g.cfg.Heartbeat)
 		due := time.Now().Add(wait)
 		select {
 		case <-time.After(wait):
-			g.backoff.observe(time.Since(due)) // a leader that stalls between two heartbeats sees no late answer
+			// A local stall between heartbeats causes no late answer, so measure it here.
+			g.backoff.observeDelay(time.Since(due))
 		case <-g.backoff.grown:
 		case <-ctx.Done():
 			return
@@ -41,33 +43,33 @@ func (g *Group) watchTimeouts(ctx context.Context) {
 		g.setTimeouts()
 		for _, s := range g.servers() {
 			if timeout > g.cfg.Heartbeat && string(s.ID) != g.id {
-				g.work.Go(func() { g.shareNeeds(ctx, s) })
+				g.work.Go(func() { g.exchangeTimeouts(ctx, s) })
 			}
 		}
 	}
 }
 
-// shareNeeds tells a member which timeout this replica needs, and learns the member's timeout.
-func (g *Group) shareNeeds(ctx context.Context, s raft.Server) {
+// exchangeTimeouts tells a member which timeout this replica needs, and records the member's timeout.
+func (g *Group) exchangeTimeouts(ctx context.Context, s raft.Server) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout())
 	defer cancel()
 	var theirs time.Duration
-	body, err := json.Marshal(g.backoff.needs())
+	body, err := json.Marshal(g.backoff.localRequest())
 	if err == nil {
 		body, err = g.Call(ctx, string(s.ID), callBackoff, body) // earlier releases answer with an error
 	}
 	if err == nil && json.Unmarshal(body, &theirs) == nil {
-		g.backoff.confirm(s.ID, theirs)
+		g.backoff.setPeerTimeout(s.ID, theirs)
 		g.setTimeouts()
 	}
 }
 
 func (g *Group) handleBackoff(_ context.Context, from string, body []byte) ([]byte, error) {
-	var theirs needs
+	var theirs backoffRequest
 	if err := json.Unmarshal(body, &theirs); err != nil {
 		return nil, fmt.Errorf("decoding the timeout that %s needs: %w", from, err)
 	}
-	g.backoff.adopt(theirs)
+	g.backoff.applyPeerRequest(theirs)
 	return json.Marshal(g.Timeout())
 }
 
@@ -75,12 +77,12 @@ func (g *Group) handleBackoff(_ context.Context, from string, body []byte) ([]by
 func (g *Group) setTimeouts() {
 	g.timing.Lock()
 	defer g.timing.Unlock()
-	timeout, lease := g.Timeout(), g.backoff.lease(raft.ServerID(g.id), g.servers())
+	timeout, lease := g.Timeout(), g.backoff.leaderLease(raft.ServerID(g.id), g.servers())
 	var election time.Duration
 	switch _, leader := g.raft.LeaderWithID(); {
 	case string(leader) == g.id:
-		// Raft offers a heartbeat after a tenth to a fifth of this; see pace. A leader does not back off, because some
-		// followers may not have. The election timeout limits a transfer of leadership.
+		// Raft produces a heartbeat after a tenth to a fifth of the timeout; see pace. A leader keeps the base timeout,
+		// because some followers may still use it. The election timeout limits how long a leadership transfer may take.
 		timeout, election = g.cfg.Heartbeat, g.cfg.Heartbeat+g.cfg.Heartbeat/2
 	case g.sawLeader.Load():
 	case timeout == g.cfg.Heartbeat: // see raftConfig
@@ -90,18 +92,18 @@ func (g *Group) setTimeouts() {
 	}
 	election = max(election, timeout)
 	if c := g.raft.ReloadableConfig(); c.HeartbeatTimeout != timeout || c.ElectionTimeout != election {
-		setLease(g.raft, min(lease, timeout)) // Raft validates it on a reload
+		setLease(g.raft, min(lease, timeout)) // ReloadConfig rejects a lease above the timeout.
 		c.HeartbeatTimeout, c.ElectionTimeout = timeout, election
-		g.reload(c)
+		g.reloadRaftConfig(c)
 	}
 	setLease(g.raft, lease)
 }
 
-// setLease sets how long a leader may be without a majority. The caller must hold Group.timing.
+// setLease sets how long a leader may continue without contact to a majority. The caller must hold Group.timing.
 //
 // Raft (1.7.3 and 1.8.0) cannot reload this setting, and limits it to the shortest heartbeat timeout. A leader would
-// thus step down after every stall of a second, however long its followers wait. But Raft reads the setting anew for
-// each check, from an atomic value that it does not export.
+// therefore step down after every one-second stall, however long its followers are willing to wait. But Raft rereads
+// the setting for each check from an unexported atomic value, which setLease changes through reflection.
 func setLease(r *raft.Raft, lease time.Duration) {
 	field := reflect.ValueOf(r).Elem().FieldByName("conf")
 	settings := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Interface().(*atomic.Value)
@@ -111,10 +113,12 @@ func setLease(r *raft.Raft, lease time.Duration) {
 	}
 }
 
-// checkLeader makes Raft check its leader as soon as the leader has been silent for the heartbeat timeout, and returns
-// the time until the next check. Raft itself checks only at intervals of one to two timeouts. A follower that still
-// believes in the old leader grants no vote, so the slower of two followers would determine how long an election takes.
-// A random delay keeps the replicas from standing for election at the same time, which would split the vote.
+// checkLeader makes Raft check its leader as soon as the leader has been silent for the heartbeat timeout. It returns
+// the time until the next check.
+//
+// Raft itself checks only every one to two timeouts. A follower that still recognizes the old leader grants no vote, so
+// the slower of two followers would determine how long an election takes. A random delay keeps the replicas from
+// standing for election at the same time, which would split the vote.
 func (g *Group) checkLeader() time.Duration {
 	g.setTimeouts()
 	g.timing.Lock()
@@ -128,20 +132,20 @@ func (g *Group) checkLeader() time.Duration {
 	if silent := time.Since(last); silent < limit {
 		return limit - silent + turn
 	}
-	setLease(g.raft, limit-1)      // it may still be that of a leader
+	setLease(g.raft, limit-1)      // The lease may still have the value from when this replica led.
 	c.HeartbeatTimeout = limit - 1 // Raft checks at once if the timeout shrinks
-	g.reload(c)
+	g.reloadRaftConfig(c)
 	c.HeartbeatTimeout = limit
-	g.reload(c)
+	g.reloadRaftConfig(c)
 	return limit + turn
 }
 
-// forgetSilentLeader ends this follower's belief in a leader that has been silent for the heartbeat timeout, without
-// the random delay of checkLeader. It is called for a candidate with a newer log. If this replica refused that
-// candidate, it could not win in its place, and both would wait for another election timeout.
+// forgetSilentLeader makes this follower drop a leader that has been silent for the heartbeat timeout, without the
+// random delay of checkLeader. It is called when a candidate with a newer log asks for a vote. If this replica refused
+// the vote, it could not win the election itself, and both replicas would wait for another election timeout.
 //
-// Raft forgets a leader only by campaigning. Among five voters or more, several followers would do so at once, and
-// could split the vote, so they keep their turns.
+// Raft drops a leader only by starting an election. With five or more voters, several followers would start one at once
+// and could split the vote, so in such groups they keep the random delay.
 func (g *Group) forgetSilentLeader() {
 	changed := g.changed.Wait()
 	_, leader := g.raft.LeaderWithID()
@@ -158,7 +162,7 @@ func (g *Group) forgetSilentLeader() {
 	}
 }
 
-func (g *Group) reload(c raft.ReloadableConfig) {
+func (g *Group) reloadRaftConfig(c raft.ReloadableConfig) {
 	if err := g.raft.ReloadConfig(c); err != nil {
 		g.log.Warn("cannot set the timeouts for normal operation", "err", err)
 	}

@@ -8,9 +8,9 @@ import (
 	"k8s.io/client-go/transport"
 )
 
-// accountFallback authenticates with a user's own token, and with one of a service account if the replicas do not know
-// that. They do not if a proxy in front of the API server issued it (Rancher), or if the user's credential program
-// returns a certificate (Teleport).
+// accountFallback authenticates with the user's own token, and falls back to a service account token if the replicas
+// reject the user's token. They reject it if a proxy in front of the API server issued it (Rancher), or if the user's
+// credential plugin returns a certificate instead of a token (Teleport).
 type accountFallback struct {
 	base  http.RoundTripper
 	issue func(context.Context) (string, error)

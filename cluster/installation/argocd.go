@@ -14,7 +14,7 @@ import (
 	clientcmdv1 "k8s.io/client-go/tools/clientcmd/api/v1"
 )
 
-// argoConfig is the value of the key config in a cluster Secret of Argo CD.
+// argoConfig is the JSON under the key "config" in an Argo CD cluster Secret.
 type argoConfig struct {
 	Username    string `json:"username"`
 	Password    string `json:"password"`
@@ -36,10 +36,11 @@ func (c argoConfig) kubeconfig(server string, user *clientcmdapi.AuthInfo) []byt
 		InsecureSkipTLSVerify: c.TLS.Insecure, CertificateAuthorityData: c.TLS.CAData}, user)
 }
 
-// argoSecret reads a cluster Secret of Argo CD. If the Secret limits Argo CD to some namespaces, Fleetgate uses only
-// these too, because the credentials may have no rights in others.
+// argoSecret converts an Argo CD cluster Secret into a Declaration. If the Secret limits Argo CD to some namespaces,
+// Fleetgate is limited to the same namespaces, because the credentials may have no permissions elsewhere.
 func argoSecret(u *unstructured.Unstructured) []Declaration {
-	d := Declaration{Cluster: cmp.Or(ClusterName(string(dataOf(u, "name"))), u.GetName())} // by default that of a context
+	// By default, Argo CD names a cluster after its kubeconfig context.
+	d := Declaration{Cluster: cmp.Or(ClusterName(string(dataOf(u, "name"))), u.GetName())}
 	for n := range strings.SplitSeq(string(dataOf(u, "namespaces")), ",") {
 		n = strings.TrimSpace(n)
 		if n != "" {
@@ -47,7 +48,7 @@ func argoSecret(u *unstructured.Unstructured) []Declaration {
 		}
 	}
 	var c argoConfig
-	if json.Unmarshal(dataOf(u, "config"), &c) != nil { // the error may quote a credential
+	if json.Unmarshal(dataOf(u, "config"), &c) != nil { // The error is not reported, because it may quote a credential.
 		d.Problem = "its key config is not the JSON that Argo CD reads: correct it"
 		return []Declaration{d}
 	}
@@ -56,12 +57,13 @@ func argoSecret(u *unstructured.Unstructured) []Declaration {
 	return []Declaration{d}
 }
 
-// awsProvider is the name under which an operator allows a program for Secrets with awsAuthConfig.
+// awsProvider is the name under which an operator allows a credential program for Secrets that have awsAuthConfig.
 const awsProvider = "awsAuthConfig"
 
-// argoCredentials returns how to obtain the kubeconfig of a Secret that asks for a program, or nil for other Secrets.
-// The Secret only chooses among the programs that an operator allows. Its arguments and environment would give it
-// control over the program, so the program gets them only as a part of the description of the cluster.
+// argoCredentials returns a function that builds the kubeconfig for a Secret that needs a credential program. It
+// returns nil for other Secrets. A Secret can only select one of the programs that an operator allows. The arguments
+// and environment in the Secret would give its author control over the program, so the program receives them only as
+// data in the cluster's description.
 func argoCredentials(_ *Namespace, by Convention, u *unstructured.Unstructured) func(context.Context) ([]byte, error) {
 	var c argoConfig
 	if json.Unmarshal(dataOf(u, "config"), &c) != nil || c.AWS == nil && c.Exec == nil {
@@ -85,7 +87,8 @@ func argoCredentials(_ *Namespace, by Convention, u *unstructured.Unstructured) 
 		}
 		user, err := run.credentials(ctx, path, p)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err) // an operator has chosen this name
+			// The name is safe to print, because an operator has allowed it.
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		return c.kubeconfig(server, user), nil
 	}

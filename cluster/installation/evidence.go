@@ -18,61 +18,61 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 )
 
-// Evidence is a list of objects for a bug report.
+// Evidence selects a list of Kubernetes objects to include in a bug report.
 type Evidence struct {
-	Name      string
-	resource  schema.GroupVersionResource
-	selector  string
-	allSpaces bool
+	Name          string
+	resource      schema.GroupVersionResource
+	selector      string
+	allNamespaces bool
 }
 
-// ReplicaPods are the pods of the replicas, or of the edge replicas.
+// ReplicaPods selects the pods of the replicas or of the edge replicas.
 var ReplicaPods = Evidence{Name: "pods", resource: pods,
 	selector: "app.kubernetes.io/name in (fleetgate, " + edgeName + ")"}
 
-// AllEvidence lists what a bug report needs of the cluster. Secrets and ConfigMaps are not among it.
+// AllEvidence selects all objects that a bug report needs from the cluster. It includes no Secrets or ConfigMaps.
 var AllEvidence = []Evidence{ReplicaPods,
 	{Name: "statefulsets", resource: statefulSets},
 	{Name: "services", resource: services},
 	{Name: "volumes", resource: pods.GroupVersion().WithResource("persistentvolumeclaims")},
 	{Name: "events", resource: pods.GroupVersion().WithResource("events")},
-	{Name: "envoy-pods", resource: pods, selector: fleet.LabelFleet, allSpaces: true},
+	{Name: "envoy-pods", resource: pods, selector: fleet.LabelFleet, allNamespaces: true},
 }
 
-// maxEvidence is the largest number of objects in one list.
-const maxEvidence = 2000
+// maxEvidenceObjects is the largest number of objects in one list.
+const maxEvidenceObjects = 2000
 
-// Gather returns the first objects of a list, with only those fields that hold no secrets: no annotations, arguments or
-// variables.
+// Gather lists up to maxEvidenceObjects of the objects that e selects. It keeps only fields that hold no secrets, so it
+// drops annotations, arguments and environment variables.
 func (p CLIUser) Gather(ctx context.Context, e Evidence) (*unstructured.UnstructuredList, error) {
 	_, client, err := p.connect()
 	if err != nil {
 		return nil, err
 	}
-	if e.allSpaces {
+	if e.allNamespaces {
 		p.Namespace = ""
 	}
 	found, err := client.Resource(e.resource).Namespace(p.Namespace).List(ctx,
-		metav1.ListOptions{LabelSelector: e.selector, Limit: maxEvidence})
+		metav1.ListOptions{LabelSelector: e.selector, Limit: maxEvidenceObjects})
 	if err != nil {
 		return nil, err
 	}
 	for i, o := range found.Items {
-		found.Items[i].Object = harmless(o.Object)
+		found.Items[i].Object = redactObject(o.Object)
 	}
 	return found, nil
 }
 
-var harmlessFields = [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"},
+var nonSecretFields = [][]string{{"apiVersion"}, {"kind"}, {"metadata", "name"}, {"metadata", "namespace"},
 	{"metadata", "creationTimestamp"}, {"metadata", "deletionTimestamp"}, {"metadata", "labels"}, {"status"},
 	{"spec", "nodeName"}, {"spec", "replicas"}, {"spec", "type"}, {"spec", "ports"}, {"spec", "storageClassName"},
 	{"involvedObject"}, {"type"}, {"reason"}, {"message"}, {"count"}, {"lastTimestamp"}, {"eventTime"}}
 
-func harmless(object map[string]any) map[string]any {
+func redactObject(object map[string]any) map[string]any {
 	out := map[string]any{}
-	for _, path := range harmlessFields {
+	for _, path := range nonSecretFields {
 		if value, ok, _ := unstructured.NestedFieldNoCopy(object, path...); ok {
-			_ = unstructured.SetNestedField(out, value, path...) // each parent is a map
+			_ = unstructured.SetNestedField(out, value, path...) // This cannot fail, because each parent is a map.
 		}
 	}
 	containers, _, _ := unstructured.NestedSlice(object, "spec", "containers")
@@ -86,7 +86,8 @@ func harmless(object map[string]any) map[string]any {
 	return out
 }
 
-// Log returns the last lines of the log of a replica's container, or of its run before the last restart.
+// Log returns the last lines of a replica container's log. If previous is set, it returns the log from before the
+// container's last restart.
 func (p CLIUser) Log(ctx context.Context, pod, container string, previous bool, lines int) ([]byte, error) {
 	config, _, err := p.connect()
 	if err != nil {

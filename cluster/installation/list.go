@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// listPage is the number of objects that List requests at once.
-const listPage = 500
+// listPageSize is the number of objects that List requests at once.
+const listPageSize = 500
 
 // List returns the objects of a resource in all namespaces of the user's cluster.
 func (p CLIUser) List(ctx context.Context, what schema.GroupVersionResource) ([]unstructured.Unstructured, error) {
@@ -21,7 +21,7 @@ func (p CLIUser) List(ctx context.Context, what schema.GroupVersionResource) ([]
 		return nil, err
 	}
 	var all []unstructured.Unstructured
-	for options := (metav1.ListOptions{Limit: listPage}); ; {
+	for options := (metav1.ListOptions{Limit: listPageSize}); ; {
 		pageCtx, cancel := context.WithTimeout(ctx, 6*kubeclient.RequestTimeout)
 		page, err := client.Resource(what).List(pageCtx, options)
 		cancel()

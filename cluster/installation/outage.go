@@ -20,78 +20,80 @@ import (
 )
 
 const (
-	// outageTimeout is how long a request that has a fallback waits for its review. Scrapers and the command line give
-	// up before kubeclient.RequestTimeout.
+	// outageTimeout is how long a request waits for its TokenReview and SubjectAccessReview if the outage rules would
+	// admit it anyway. It is short, because scrapers and the CLI give up before kubeclient.RequestTimeout.
 	outageTimeout = 3 * time.Second
-	scrapeGap     = 5 * time.Minute // the longest time between two scrapes that count as one series
-	scrapeGrace   = 6 * time.Hour   // how long after its last review a scraper may be accepted
-	refusalLife   = 24 * time.Hour  // how long a refusal of the pod's own token keeps it out
+	maxScrapeGap  = 5 * time.Minute // a scraper that pauses for longer than this is forgotten
+	scrapeGrace   = 6 * time.Hour   // how long after its last successful review a scraper may be admitted
+	refusalTTL    = 24 * time.Hour  // how long a denial of the pod's own token is remembered
 )
 
-// requestID identifies the token, the verb and the path of a request.
+// requestID is a hash of the token, the verb and the path of a request.
 type requestID [sha256.Size]byte
 
 func idOf(token, verb, path string) requestID {
 	return sha256.Sum256([]byte(verb + "\n" + path + "\n" + token))
 }
 
-// anyRequestWith stands for all requests with a token.
-func anyRequestWith(token string) requestID { return idOf(token, "", "") }
+// wildcardRequestID returns the ID that stands for all requests with a token.
+func wildcardRequestID(token string) requestID { return idOf(token, "", "") }
 
-// outage decides who is let in while the API server gives no answer. That is a scraper that was let in a moment ago,
-// and whoever calls from inside this replica's pod with the pod's token: they can read all its keys anyway.
+// outage decides which requests are admitted while the API server does not answer. It admits a metrics scraper that was
+// recently authorized. It also admits a caller inside this replica's pod that has the pod's token, because that caller
+// can read all of the replica's keys anyway.
 type outage struct {
-	ownToken string          // file, "" = none
-	scrapers *cache.Expiring // requestID to the time when its grace ends
-	refused  *cache.Expiring // requestID of the pod's own token
+	ownToken string          // path of the file with the pod's token; empty if there is none
+	scrapers *cache.Expiring // maps a scraper's requestID to the end of its grace period
+	refused  *cache.Expiring // the requestIDs with the pod's own token that were denied
 }
 
-// admits reports whether a request is let in if its review gets no answer.
+// admits reports whether a request is allowed if the API server does not answer its review.
 func (o outage) admits(ctx context.Context, id requestID, token string) bool {
 	if end, known := o.scrapers.Get(id); known && time.Now().Before(end.(time.Time)) {
 		return true
 	}
 	_, forbidden := o.refused.Get(id)
-	_, unknown := o.refused.Get(anyRequestWith(token))
-	return !forbidden && !unknown && overLoopback(ctx) && o.isOwn(token)
+	_, unknown := o.refused.Get(wildcardRequestID(token))
+	return !forbidden && !unknown && isLoopbackRequest(ctx) && o.isOwnToken(token)
 }
 
-// note records the outcome of a review, nil = it has allowed the request.
+// note records the outcome of a review. A nil outcome means that the request was allowed.
 func (o outage) note(id requestID, token string, outcome error) {
 	scrape := idOf(token, "get", "/metrics")
 	switch {
 	case outcome == nil:
 		o.refused.Delete(id)
-		o.refused.Delete(anyRequestWith(token))
+		o.refused.Delete(wildcardRequestID(token))
 		if id == scrape {
-			o.scrapers.Set(id, graceEnd(token), scrapeGap)
+			o.scrapers.Set(id, graceEnd(token), maxScrapeGap)
 		}
-	// The pod's token also authenticates the review. So if it is revoked, the review itself fails with 401.
+	// The pod's token also authenticates the review request. So if that token is revoked, the review itself fails with
+	// 401.
 	case errors.Is(outcome, ErrUnauthenticated), apierrors.IsUnauthorized(outcome):
 		o.scrapers.Delete(scrape)
-		o.noteRefusal(anyRequestWith(token), token)
+		o.recordRefusal(wildcardRequestID(token), token)
 	case errors.Is(outcome, ErrForbidden):
 		o.scrapers.Delete(id)
-		o.noteRefusal(id, token)
+		o.recordRefusal(id, token)
 	case !unanswered(outcome):
 		o.scrapers.Delete(id)
 	}
 }
 
-func (o outage) noteRefusal(id requestID, token string) {
-	if o.isOwn(token) {
-		o.refused.Set(id, nil, refusalLife)
+func (o outage) recordRefusal(id requestID, token string) {
+	if o.isOwnToken(token) {
+		o.refused.Set(id, nil, refusalTTL)
 	}
 }
 
-// noteAdmitted records that a request was let in without a review. That does not extend its grace.
+// noteAdmitted records that a request was admitted without a review. It does not extend the scraper's grace period.
 func (o outage) noteAdmitted(id requestID) {
 	if end, known := o.scrapers.Get(id); known {
-		o.scrapers.Set(id, end, scrapeGap)
+		o.scrapers.Set(id, end, maxScrapeGap)
 	}
 }
 
-// graceEnd returns until when a token that a review has just accepted may be used without one.
+// graceEnd returns the time until which a token that has just passed a review may be used without another review.
 func graceEnd(token string) time.Time {
 	end := time.Now().Add(scrapeGrace)
 	if _, expires := (kubeclient.Access{Token: token}).Lifetime(); !expires.IsZero() && expires.Before(end) {
@@ -100,21 +102,21 @@ func graceEnd(token string) time.Time {
 	return end
 }
 
-// isOwn reports whether a token is the one that the kubelet has given this pod.
-func (o outage) isOwn(token string) bool {
+// isOwnToken reports whether a token is the one that the kubelet has given this pod.
+func (o outage) isOwnToken(token string) bool {
 	text, err := os.ReadFile(o.ownToken)
 	own := strings.TrimSpace(string(text))
 	return err == nil && own != "" && subtle.ConstantTimeCompare([]byte(own), []byte(token)) == 1
 }
 
-// overLoopback reports whether the HTTP request of a context has arrived at a loopback address.
-func overLoopback(ctx context.Context) bool {
+// isLoopbackRequest reports whether the HTTP request of a context has arrived at a loopback address.
+func isLoopbackRequest(ctx context.Context) bool {
 	at, ok := ctx.Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	return ok && at.IP.IsLoopback()
 }
 
-// unanswered reports whether an error of a request means that the API server is down: it was not reached, it took too
-// long, or it answered with 5xx, as it does without etcd.
+// unanswered reports whether err means that the API server is down: it was unreachable, it timed out, or it answered
+// with 5xx, as it does when etcd is down.
 func unanswered(err error) bool {
 	var status apierrors.APIStatus
 	if errors.As(err, &status) {

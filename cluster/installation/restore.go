@@ -13,8 +13,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Identity is what makes a new installation the successor of a lost one, to its proxies and edge replicas. Replicas
-// that find it in their namespace generate no keys, and wait for the group's state instead of bootstrapping a group.
+// Identity holds the keys and the group ID of a lost installation. With them, proxies and edge replicas accept a new
+// installation as its successor. Replicas that find an Identity in their namespace generate no keys, and wait for the
+// group's state instead of bootstrapping a new group.
 type Identity struct {
 	Secret string // name of the Secret with the keys
 	Keys   map[string][]byte
@@ -22,10 +23,10 @@ type Identity struct {
 	Group  string
 }
 
-// ErrOtherIdentity means that a namespace has other keys, or belongs to another group.
+// ErrOtherIdentity means that a namespace has different keys or belongs to a different group.
 var ErrOtherIdentity = errors.New("the namespace has another installation")
 
-// Home returns the namespace of the installation, with the user's credentials.
+// Home returns a client for the installation's namespace that uses the user's credentials.
 func (p CLIUser) Home() (*Namespace, error) {
 	_, client, err := p.connect()
 	if err != nil {
@@ -43,7 +44,7 @@ func (n *Namespace) SecretData(ctx context.Context, name string) (map[string][]b
 	})
 }
 
-// CheckIdentity returns ErrOtherIdentity if the namespace has anything that differs from id.
+// CheckIdentity returns ErrOtherIdentity if the namespace has a group ID or keys that differ from id.
 func (n *Namespace) CheckIdentity(ctx context.Context, id Identity) error {
 	marker, err := n.client.Resource(configMaps).Namespace(n.namespace).Get(ctx, id.Marker, metav1.GetOptions{})
 	if err == nil {
@@ -65,7 +66,8 @@ func (n *Namespace) CheckIdentity(ctx context.Context, id Identity) error {
 	return err
 }
 
-// CreateIdentity creates the namespace and the objects of id, as far as they are missing. It never changes an object.
+// CreateIdentity creates the namespace, the ConfigMap and the Secret of id if they are missing. It never changes an
+// existing object.
 func (n *Namespace) CreateIdentity(ctx context.Context, id Identity) error {
 	if err := n.CheckIdentity(ctx, id); err != nil {
 		return err
@@ -79,12 +81,13 @@ func (n *Namespace) CreateIdentity(ctx context.Context, id Identity) error {
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("creating namespace %s: %w", n.namespace, err)
 	}
-	// The marker comes first: replicas that had the keys without it would bootstrap an empty group that proxies trust.
+	// Create the marker first. Replicas that found the keys without the marker would bootstrap an empty group, and
+	// proxies would trust that group.
 	if _, _, err := (Marker{Namespace: n, Name: id.Marker}).Create(ctx, id.Group); err != nil {
 		return err
 	}
 	if _, err := n.Secret(ctx, id.Secret, func() (map[string][]byte, error) { return id.Keys, nil }); err != nil {
 		return err
 	}
-	return n.CheckIdentity(ctx, id) // a replica may have been faster
+	return n.CheckIdentity(ctx, id) // A replica may have created the objects first.
 }

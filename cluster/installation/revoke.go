@@ -17,14 +17,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// uninstallLag is how long after the StatefulSet an uninstall may delete the bindings.
+// uninstallLag is how long to wait for an uninstall to delete the bindings after it has deleted the StatefulSet.
 const uninstallLag = 10 * time.Second
 
-// installedMark is an annotation that the chart sets on the binding; see revoke.
-const installedMark = "fleetgate.io/installed"
+// installedAnnotation is an annotation that the Helm chart sets on the release binding; see deleteBinding.
+const installedAnnotation = "fleetgate.io/installed"
 
-// keptByHelm reports whether an object outlives an uninstall by Helm, Flux or Argo CD. A nil object does not exist.
-// One of them must have installed it: kubectl ignores the policy in the output of helm template.
+// keptByHelm reports whether an object survives an uninstall by Helm, Flux or Argo CD. It returns false for nil, which
+// means that the object does not exist. One of these tools must have installed the object, because kubectl ignores the
+// resource policy in the output of helm template.
 func keptByHelm(o *unstructured.Unstructured) bool {
 	if o == nil {
 		return false
@@ -40,15 +41,15 @@ func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructur
 	ctx, cancel := context.WithTimeout(ctx, uninstallLag+kubeclient.RequestTimeout)
 	defer cancel()
 	for end := time.Now().Add(uninstallLag); time.Now().Before(end); {
-		if gone, err := deleted(ctx, l.client.Resource(statefulSets).Namespace(l.namespace), l.workload); !gone {
+		if gone, err := isDeleted(ctx, l.client.Resource(statefulSets).Namespace(l.namespace), l.workload); !gone {
 			return err
 		}
-		gone, err := deleted(ctx, l.binding(), holdName)
+		gone, err := isDeleted(ctx, l.binding(), holdName)
 		if err != nil {
 			return err
 		}
 		if gone {
-			return l.revoke(ctx, binding)
+			return l.deleteBinding(ctx, binding)
 		}
 		select {
 		case <-ctx.Done():
@@ -59,16 +60,18 @@ func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructur
 	return nil
 }
 
-// revoke deletes the binding, unless a new install has begun. That install adopts the binding, so the UID stays the
-// same. But it first creates the binding holdName, and then sets installedMark. So revoke removes the mark, looks for
-// that binding, and deletes only the version that it has written. An install is then either seen, or makes the deletion
-// fail, or finds no binding and creates one.
-func (l *Lifecycle) revoke(ctx context.Context, binding *unstructured.Unstructured) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:null}}}`, binding.GetUID(), installedMark)
+// deleteBinding deletes the release binding unless a new install has begun. A new install adopts the binding, so the
+// UID does not reveal it. But the install first creates the binding holdName, and then sets installedAnnotation.
+//
+// So deleteBinding removes the annotation, checks that holdName is absent, and deletes the release binding only at the
+// resourceVersion that it wrote. A concurrent install is then either detected, or makes the deletion fail, or finds no
+// binding and creates one.
+func (l *Lifecycle) deleteBinding(ctx context.Context, binding *unstructured.Unstructured) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:null}}}`, binding.GetUID(), installedAnnotation)
 	unmarked, err := l.binding().Patch(ctx, releaseName, types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: fleet.ManagedBy})
 	if err == nil {
-		if gone, err := deleted(ctx, l.binding(), holdName); !gone {
+		if gone, err := isDeleted(ctx, l.binding(), holdName); !gone {
 			return err
 		}
 		err = l.binding().Delete(ctx, releaseName, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{
@@ -80,8 +83,8 @@ func (l *Lifecycle) revoke(ctx context.Context, binding *unstructured.Unstructur
 	return nil
 }
 
-// deleted reports whether an object is missing or being deleted.
-func deleted(ctx context.Context, client dynamic.ResourceInterface, name string) (bool, error) {
+// isDeleted reports whether an object is missing or being deleted.
+func isDeleted(ctx context.Context, client dynamic.ResourceInterface, name string) (bool, error) {
 	o, err := client.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return true, nil

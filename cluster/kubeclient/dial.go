@@ -9,36 +9,36 @@ import (
 	"time"
 )
 
-// dialPatience is how long a request waits for another one to connect. It limits the delay if the server is silent, or
-// speaks only HTTP/1. Tests change it.
-var dialPatience = time.Second
+// maxDialWait is how long a request waits for another request to connect. It limits the delay if the server does not
+// answer or speaks only HTTP/1. It is a variable so that tests can change it.
+var maxDialWait = time.Second
 
-// singleDial lets one request at a time look for a connection, so that the next finds the same HTTP/2 connection. Go
-// dials for every request that finds none. When a connection breaks, all its watches would begin a TLS handshake, and
-// on a busy machine that delays Raft's heartbeats.
-type singleDial struct {
+// serialDialer lets only one request at a time obtain a connection, so that later requests reuse the same HTTP/2
+// connection. net/http dials for every request that finds no connection. When a connection breaks, all its watches
+// would start a TLS handshake at once, which delays Raft's heartbeats on a busy machine.
+type serialDialer struct {
 	next     http.RoundTripper
-	patience time.Duration
-	turn     chan struct{} // holds a value while a request has no connection yet
+	maxWait  time.Duration
+	dialSlot chan struct{} // full while a request is waiting for its connection
 }
 
 func dialOnce(next http.RoundTripper) http.RoundTripper {
-	return singleDial{next, dialPatience, make(chan struct{}, 1)}
+	return serialDialer{next, maxDialWait, make(chan struct{}, 1)}
 }
 
 // RoundTrip implements http.RoundTripper.
-func (d singleDial) RoundTrip(r *http.Request) (*http.Response, error) {
+func (d serialDialer) RoundTrip(r *http.Request) (*http.Response, error) {
 	select {
-	case d.turn <- struct{}{}:
-		release := sync.OnceFunc(func() { <-d.turn })
+	case d.dialSlot <- struct{}{}:
+		release := sync.OnceFunc(func() { <-d.dialSlot })
 		defer release()
 		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { release() }}
 		r = r.WithContext(httptrace.WithClientTrace(r.Context(), trace))
-	case <-time.After(d.patience):
+	case <-time.After(d.maxWait):
 	case <-r.Context().Done():
 	}
 	return d.next.RoundTrip(r)
 }
 
 // WrappedRoundTripper lets client-go find the transport, to close its idle connections.
-func (d singleDial) WrappedRoundTripper() http.RoundTripper { return d.next }
+func (d serialDialer) WrappedRoundTripper() http.RoundTripper { return d.next }

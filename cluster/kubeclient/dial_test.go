@@ -16,8 +16,8 @@ import (
 
 func TestWatchesThatBeginTogetherShareOneHandshake(t *testing.T) {
 	const watches = 50
-	defer func(usual time.Duration) { dialPatience = usual }(dialPatience)
-	dialPatience = time.Minute // A handshake on a busy machine may take longer than a second.
+	defer func(usual time.Duration) { maxDialWait = usual }(maxDialWait)
+	maxDialWait = time.Minute // A handshake on a busy machine may take longer than a second.
 	var connections atomic.Int32
 	var arrived sync.WaitGroup
 	arrived.Add(watches)

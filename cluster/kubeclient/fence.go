@@ -9,8 +9,9 @@ import (
 
 type fenceKey struct{}
 
-// WithFence returns a context whose requests, except reads, are sent only after fence has returned nil. API servers
-// know nothing of Raft's terms: a writer that was paused or cut off would otherwise undo its successor's work.
+// WithFence returns a context in which each request other than a GET is sent only after fence returns nil. API servers
+// know nothing about Raft terms, so without a fence, a writer that was paused or partitioned could undo its successor's
+// work.
 func WithFence(ctx context.Context, fence func(context.Context) error) context.Context {
 	return context.WithValue(ctx, fenceKey{}, fence)
 }

@@ -14,35 +14,37 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// A backoff for each reflector has grown to its maximum by the time that an API server is back, and it applies more
-// than once: the restarted server first answers 429 while it fills its caches, and then ends each resumed watch as
-// expired. So the reflectors of a server share what they know. While it is down, they take turns to try it. Its first
-// answer releases all of them, and their pauses stay short until it has had the time to start.
+// If each reflector had its own backoff, the backoff would be at its maximum when an API server comes back. It would
+// also apply several times, because a restarted server first answers 429 while it fills its caches, and then ends each
+// resumed watch as expired.
+//
+// So all reflectors of one server share a Link. While the server is down, they take turns probing it. The server's
+// first answer releases all reflectors, and their pauses stay short until the server has had time to start.
 
 const (
-	probeEvery   = 250 * time.Millisecond // between attempts of all reflectors together, while the server is down
-	firstPause   = 100 * time.Millisecond
-	longestPause = 5 * time.Second
-	startTime    = 20 * time.Second       // how long a server counts as starting after an outage
-	startPause   = 400 * time.Millisecond // the longest pause during startTime
-	calmTime     = 2 * time.Minute        // without a pause, after which pauses begin at firstPause again
-	pauseJitter  = 0.25
+	probeInterval    = 250 * time.Millisecond // time between attempts, across all reflectors, while the server is down
+	firstPause       = 100 * time.Millisecond
+	longestPause     = 5 * time.Second
+	startupPeriod    = 20 * time.Second       // how long a server counts as starting after an outage
+	maxStartupPause  = 400 * time.Millisecond // the longest pause during startupPeriod
+	backoffResetTime = 2 * time.Minute        // after this long without a pause, the backoff restarts at firstPause
+	pauseJitter      = 0.25
 )
 
 // Link paces the reflectors of one API server. The zero value is ready to use.
 type Link struct {
-	mu       sync.Mutex
-	outage   *outage   // nil = the server has answered the last request
-	returned time.Time // when the last outage ended
+	mu          sync.Mutex
+	outage      *outage   // nil if the server answered the last request
+	recoveredAt time.Time // when the last outage ended
 }
 
-// outage is a time in which the server does not answer.
+// outage represents a period during which the server does not answer.
 type outage struct {
-	turn chan struct{} // holds a value while a reflector waits to make the next attempt
-	over chan struct{}
+	probeSlot chan struct{} // held by the reflector that makes the next attempt
+	ended     chan struct{}
 }
 
-// isDown reports whether an error means that the server was not reached, directly or by its load balancer.
+// isDown reports whether err means that the server is unreachable, either from this process or from its load balancer.
 func isDown(err error) bool {
 	if status := apierrors.APIStatus(nil); errors.As(err, &status) {
 		return status.Status().Code == http.StatusBadGateway || status.Status().Code == http.StatusServiceUnavailable
@@ -59,11 +61,11 @@ func (l *Link) observe(err error) {
 	switch status := apierrors.APIStatus(nil); {
 	case isDown(err):
 		if l.outage == nil {
-			l.outage = &outage{turn: make(chan struct{}, 1), over: make(chan struct{})}
+			l.outage = &outage{probeSlot: make(chan struct{}, 1), ended: make(chan struct{})}
 		}
 	case l.outage != nil && (err == nil || errors.As(err, &status)):
-		close(l.outage.over)
-		l.outage, l.returned = nil, time.Now()
+		close(l.outage.ended)
+		l.outage, l.recoveredAt = nil, time.Now()
 	}
 }
 
@@ -71,16 +73,16 @@ func (l *Link) observe(err error) {
 func (l *Link) state() (_ *outage, starting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.outage, !l.returned.IsZero() && time.Since(l.returned) < startTime
+	return l.outage, !l.recoveredAt.IsZero() && time.Since(l.recoveredAt) < startupPeriod
 }
 
-// awaitTurn waits until the caller may try the server, or the outage is over.
-func (o *outage) awaitTurn(ctx context.Context) {
+// awaitProbeSlot waits until it is the caller's turn to try the server, or until the outage ends.
+func (o *outage) awaitProbeSlot(ctx context.Context) {
 	select {
-	case o.turn <- struct{}{}:
-		sleep(ctx, probeEvery)
-		<-o.turn
-	case <-o.over:
+	case o.probeSlot <- struct{}{}:
+		sleep(ctx, probeInterval)
+		<-o.probeSlot
+	case <-o.ended:
 		sleep(ctx, firstPause) // a server that fails only some requests must not cause a busy loop
 	case <-ctx.Done():
 	}
@@ -90,46 +92,46 @@ func (o *outage) awaitTurn(ctx context.Context) {
 type pacer struct {
 	link *Link
 
-	mu     sync.Mutex
-	last   error         // outcome of the last request
-	failed bool          // the last pause followed a failed request
-	pause  time.Duration // previous pause, without jitter
-	paused time.Time
+	mu               sync.Mutex
+	lastErr          error         // outcome of the last request
+	pausedAfterError bool          // the last pause followed a failed request
+	pause            time.Duration // previous pause, without jitter
+	pausedAt         time.Time
 }
 
 func (p *pacer) observe(err error) {
 	p.link.observe(err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.last = err
+	p.lastErr = err
 }
 
 // wait pauses before the next attempt.
 func (p *pacer) wait(ctx context.Context) {
-	if down, pause := p.next(); down != nil {
-		down.awaitTurn(ctx)
+	if down, pause := p.nextPause(); down != nil {
+		down.awaitProbeSlot(ctx)
 	} else {
 		sleep(ctx, wait.Jitter(pause, pauseJitter))
 	}
 }
 
-// next returns the outage in which the reflector must wait for its turn, or else its pause.
-func (p *pacer) next() (*outage, time.Duration) {
+// nextPause returns either the outage that the reflector must wait on, or the length of its next pause.
+func (p *pacer) nextPause() (*outage, time.Duration) {
 	down, starting := p.link.state()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	resumed := p.failed && p.last == nil // its first watch after the outage has ended, probably as expired
-	if starting && resumed || time.Since(p.paused) >= calmTime {
+	resumed := p.pausedAfterError && p.lastErr == nil // The first watch after an outage has ended, probably as expired.
+	if starting && resumed || time.Since(p.pausedAt) >= backoffResetTime {
 		p.pause = 0
 	}
-	p.failed, p.paused = p.last != nil, time.Now()
-	if down != nil && isDown(p.last) {
+	p.pausedAfterError, p.pausedAt = p.lastErr != nil, time.Now()
+	if down != nil && isDown(p.lastErr) {
 		p.pause = 0
 		return down, 0
 	}
 	p.pause = min(max(2*p.pause, firstPause), longestPause)
 	if starting {
-		p.pause = min(p.pause, startPause)
+		p.pause = min(p.pause, maxStartupPause)
 	}
 	return nil, p.pause
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// While an authority is rotated, its two files are bundles. The certificates are in the order of their age, oldest
-// first, and all of them are trusted. The first key signs the certificates of replicas.
+// While a CA is being rotated, its certificate file and its key file are PEM bundles. The certificates are ordered
+// oldest first, and all of them are trusted. The first key signs the replicas' certificates.
 
-// Pair is the certificate of an authority, with its key.
+// Pair is a CA certificate with its private key.
 type Pair struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -26,7 +26,8 @@ func Fingerprint(c *x509.Certificate) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// Issued returns when Fleetgate created a certificate. For those of other issuers, it may be up to an hour late.
+// Issued returns when Fleetgate created a certificate. For a certificate from another issuer, the result may be up to
+// an hour too late.
 func Issued(c *x509.Certificate) time.Time { return c.NotBefore.Add(backdating) }
 
 // ParseCertificates decodes a PEM bundle of at least one certificate.
@@ -44,8 +45,8 @@ func ParseCertificates(text []byte) (all []*x509.Certificate, err error) {
 	return all, nil
 }
 
-// ParsePairs returns the authorities for which two PEM bundles hold both a certificate and a key, in the order of the
-// keys. The first key must have a certificate. Others may lack theirs, since two files cannot be replaced at once.
+// ParsePairs returns the CAs that have both a certificate in certPEM and a key in keyPEM, in the order of the keys. The
+// first key must have a certificate. Later keys may have none, because the two files cannot be replaced atomically.
 func ParsePairs(certPEM, keyPEM []byte) (pairs []Pair, err error) {
 	certs, err := ParseCertificates(certPEM)
 	if err != nil {
@@ -78,8 +79,8 @@ func (p Pair) CertificatePEM() []byte {
 // KeyPEM returns the key in PEM.
 func (p Pair) KeyPEM() ([]byte, error) { return encodeKey(p.key) }
 
-// Successor generates the authority called name that is to replace p. The serial number in its subject is the
-// fingerprint of p, so that holders of a certificate see from the bundle alone that they should renew it.
+// Successor generates a CA with the given name to replace p. The serial number in the new CA's subject is the
+// fingerprint of p. So the holder of a certificate can tell from the bundle alone that it should renew the certificate.
 func (p Pair) Successor(name string) (Pair, error) {
 	cert, key, err := newRoot(name, Fingerprint(p.Certificate))
 	if err != nil {
@@ -88,7 +89,7 @@ func (p Pair) Successor(name string) (Pair, error) {
 	return Pair{cert, key}, nil
 }
 
-// Superseded reports whether a bundle holds both the authority that has signed a certificate, and its successor.
+// Superseded reports whether bundle holds both the CA that signed leaf and the successor of that CA.
 func Superseded(leaf *x509.Certificate, bundle []*x509.Certificate) bool {
 	for _, ca := range bundle {
 		replaces := func(next *x509.Certificate) bool { return next.Subject.SerialNumber == Fingerprint(ca) }
@@ -99,8 +100,8 @@ func Superseded(leaf *x509.Certificate, bundle []*x509.Certificate) bool {
 	return false
 }
 
-// OpenNewest is like OpenAuthority, but loads the successor of the authority if there is one, and a client trusts its
-// fingerprint. So a certificate from a new authority proves that its holder trusts that authority.
+// OpenNewest is like OpenAuthority, but loads the CA's successor if there is one and the client trusts it, as reported
+// by trusts. A certificate from the new CA therefore proves that its holder trusts the new CA.
 func OpenNewest(certFile, keyFile string, trusts func(fingerprint string) bool) (*Authority, error) {
 	a := &Authority{certFile: certFile, keyFile: keyFile}
 	pairs, err := a.readPairs()

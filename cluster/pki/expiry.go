@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// Expiry returns when the certificate expires, and when the first of the authorities that vouch for it does.
+// Expiry returns when the certificate expires, and when the first CA in its chain expires.
 func (s *Source) Expiry() (certificate, authority time.Time) {
 	m := s.current()
 	return m.cert.Leaf.NotAfter, m.authorityExpiry
 }
 
-// authorityExpiry returns until when one of the chains of a certificate has valid authorities, or zero if it has none.
+// authorityExpiry returns the last time at which all CAs in at least one of the certificate's chains are valid. It
+// returns zero if the certificate has no chain.
 func authorityExpiry(cert tls.Certificate, roots *x509.CertPool) (last time.Time) {
 	chains, _ := chainsOf(cert, roots, x509.ExtKeyUsageAny)
 	for _, chain := range chains {

@@ -12,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// ManifestsFor returns Manifests for the existing service account of another tool, named as NAMESPACE/NAME, whose
-// credentials Fleetgate uses. The admission policy and the FlowSchema then apply to that account too.
+// ManifestsFor is like Manifests for a cluster in which Fleetgate uses the existing service account of another tool.
+// serviceAccount has the form NAMESPACE/NAME. The admission policy and the FlowSchema then apply to that account too.
 func ManifestsFor(of scope.Scope, serviceAccount string) ([]byte, error) {
 	namespace, name, _ := strings.Cut(serviceAccount, "/")
 	if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
@@ -24,22 +24,23 @@ func ManifestsFor(of scope.Scope, serviceAccount string) ([]byte, error) {
 		return nil, err
 	}
 	var out []byte
-	for _, o := range slices.DeleteFunc(all, isOfOwnAccount) {
+	for _, o := range slices.DeleteFunc(all, isOnlyForOwnAccount) {
 		text, err := yaml.Marshal(withAccount(o.Object, namespace, name))
 		if err != nil {
-			return nil, fmt.Errorf("encoding %s: %w", describe(o), err)
+			return nil, fmt.Errorf("encoding %s: %w", describeObject(o), err)
 		}
 		out = slices.Concat(out, []byte("---\n"), text)
 	}
 	return out, nil
 }
 
-// isOfOwnAccount reports whether an object is needed only for Fleetgate's own service account.
-func isOfOwnAccount(o *unstructured.Unstructured) bool {
+// isOnlyForOwnAccount reports whether an object is needed only for Fleetgate's own service account.
+func isOnlyForOwnAccount(o *unstructured.Unstructured) bool {
 	return o.GetKind() == "Namespace" || o.GetKind() == "ServiceAccount" || o.GetName() == "fleetgate-token"
 }
 
-// withAccount replaces every reference to Fleetgate's service account in a part of an object.
+// withAccount replaces every reference to Fleetgate's service account in v, an unstructured value, with the given
+// account.
 func withAccount(v any, namespace, name string) any {
 	switch v := v.(type) {
 	case string:

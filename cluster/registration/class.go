@@ -15,7 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// CheckClass checks that a cluster has a GatewayClass of one of the controllers. Without one, nothing is served there.
+// CheckClass checks that a cluster has a GatewayClass with one of the given controller names. Without such a class,
+// Fleetgate serves no Gateway in the cluster.
 func CheckClass(ctx context.Context, to *rest.Config, controllers []string) Point {
 	const what = "GatewayClass"
 	client, err := dynamic.NewForConfig(to)

@@ -13,20 +13,20 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// Contexts finds member clusters in a person's kubeconfig, by the UID of their kube-system namespace. It connects to
-// each context at most once.
+// Contexts finds member clusters in a user's kubeconfig, by the UID of their kube-system namespace. It connects to each
+// context at most once.
 type Contexts struct {
-	Kubeconfig string // "" = the one that kubectl uses
-	opened     map[string]identified
+	Kubeconfig string // path of the kubeconfig; empty means kubectl's default
+	opened     map[string]openedContext
 }
 
-type identified struct {
+type openedContext struct {
 	person *Person
 	uid    string
 	err    error
 }
 
-// ContextNames returns the contexts of a kubeconfig, and none if it cannot be read.
+// ContextNames returns the sorted context names of a kubeconfig, or nil if the file cannot be read.
 func ContextNames(kubeconfig string) []string {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = kubeconfig
@@ -37,7 +37,7 @@ func ContextNames(kubeconfig string) []string {
 	return slices.Sorted(maps.Keys(file.Contexts))
 }
 
-// CurrentContext returns the current context of the kubeconfig that kubectl uses, "" = none.
+// CurrentContext returns the current context of kubectl's default kubeconfig, or "" if there is none.
 func CurrentContext() string {
 	file, err := clientcmd.NewDefaultClientConfigLoadingRules().Load()
 	if err != nil {
@@ -46,16 +46,17 @@ func CurrentContext() string {
 	return file.CurrentContext
 }
 
-// identifyTimeout bounds how long a context is tried: kubeconfigs tend to keep clusters that are gone.
+// identifyTimeout limits the attempt to reach one context, because kubeconfigs often list clusters that no longer
+// exist.
 const identifyTimeout = 15 * time.Second
 
-// Named returns a Person for a context, or an error unless it leads to the cluster with this UID.
+// Named returns a Person for the named context. It returns an error unless the context's cluster has the given UID.
 func (c *Contexts) Named(ctx context.Context, name, uid string) (*Person, error) {
 	found, ok := c.opened[name]
 	if !ok {
 		found = c.identify(ctx, name)
 		if c.opened == nil {
-			c.opened = map[string]identified{}
+			c.opened = map[string]openedContext{}
 		}
 		c.opened[name] = found
 	}
@@ -65,22 +66,22 @@ func (c *Contexts) Named(ctx context.Context, name, uid string) (*Person, error)
 	return found.person, found.err
 }
 
-func (c *Contexts) identify(ctx context.Context, name string) identified {
+func (c *Contexts) identify(ctx context.Context, name string) openedContext {
 	p, err := Open(c.Kubeconfig, name)
 	if err != nil {
-		return identified{err: err}
+		return openedContext{err: err}
 	}
 	ctx, cancel := context.WithTimeout(ctx, identifyTimeout)
 	defer cancel()
 	uid, err := kubeclient.Identify(ctx, p.config)
 	if err != nil {
-		return identified{err: fmt.Errorf("context %s: %w", name, err)}
+		return openedContext{err: fmt.Errorf("context %s: %w", name, err)}
 	}
-	return identified{person: p, uid: string(uid)}
+	return openedContext{person: p, uid: string(uid)}
 }
 
-// Find returns a Person for the first context that leads to the cluster with this UID. It begins with those of
-// ContextsOf, so that it seldom connects to other clusters.
+// Find returns a Person for the first context whose cluster has the given UID. It first tries the contexts that
+// ContextsOf returns, so it rarely connects to other clusters.
 func (c *Contexts) Find(ctx context.Context, cluster, server, uid string) (*Person, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = c.Kubeconfig

@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// checkDefinitions checks that the cluster's copies of Fleetgate's CRDs have all fields of this release. The API server
-// refuses or drops the fields that they lack.
+// checkDefinitions checks that Fleetgate's CRDs in the cluster have all fields of this release. The API server rejects
+// or drops a field that its CRD lacks.
 func checkDefinitions(ctx context.Context, client dynamic.Interface) (out []Point) {
 	all, err := objects(scope.Scope{})
 	if err != nil {
@@ -34,10 +34,10 @@ func checkDefinitions(ctx context.Context, client dynamic.Interface) (out []Poin
 		case err != nil:
 			p.Detail = kubeclient.SanitizeError(err).Error()
 		default:
-			lacked := lackedFields(have, want)
+			lacked := missingFields(have, want)
 			p.OK = len(lacked) == 0
 			if !p.OK {
-				p.Detail = "from an earlier release, without " + abridged(lacked)
+				p.Detail = "from an earlier release, without " + abbreviateList(lacked)
 			}
 		}
 		out = append(out, p)
@@ -45,8 +45,8 @@ func checkDefinitions(ctx context.Context, client dynamic.Interface) (out []Poin
 	return out
 }
 
-// abridged joins the first names of a list.
-func abridged(names []string) string {
+// abbreviateList joins the first five names, and says how many more there are.
+func abbreviateList(names []string) string {
 	const most = 5
 	if len(names) <= most {
 		return strings.Join(names, ", ")
@@ -54,14 +54,14 @@ func abridged(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 
-// lackedFields returns the versions, fields and enum values of the CRD want that the CRD have lacks.
-func lackedFields(have, want *unstructured.Unstructured) (out []string) {
+// missingFields returns the versions, fields and enum values that are in the CRD want but not in the CRD have.
+func missingFields(have, want *unstructured.Unstructured) (out []string) {
 	schemas := schemasOf(have)
 	for version, schema := range schemasOf(want) {
 		if schemas[version] == nil {
 			out = append(out, "version "+version)
 		} else {
-			out = append(out, lackedIn(schemas[version], schema, "")...)
+			out = append(out, missingInSchema(schemas[version], schema, "")...)
 		}
 	}
 	slices.Sort(out)
@@ -75,13 +75,14 @@ func schemasOf(crd *unstructured.Unstructured) map[string]map[string]any {
 	for _, v := range versions {
 		v, _ := v.(map[string]any)
 		name, _ := v["name"].(string)
-		out[name] = child(child(v, "schema"), "openAPIV3Schema")
+		out[name] = childMap(childMap(v, "schema"), "openAPIV3Schema")
 	}
 	return out
 }
 
-// lackedIn compares two schemas of the field at path.
-func lackedIn(have, want map[string]any, path string) (out []string) {
+// missingInSchema returns the fields and enum values that are in the schema want but not in the schema have. Both
+// schemas describe the field at path.
+func missingInSchema(have, want map[string]any, path string) (out []string) {
 	if allowed, limited := have["enum"].([]any); limited {
 		values, _ := want["enum"].([]any)
 		for _, v := range values {
@@ -91,14 +92,14 @@ func lackedIn(have, want map[string]any, path string) (out []string) {
 		}
 	}
 	for _, nested := range []string{"items", "additionalProperties"} {
-		if child(have, nested) != nil {
-			out = append(out, lackedIn(child(have, nested), child(want, nested), path)...)
+		if childMap(have, nested) != nil {
+			out = append(out, missingInSchema(childMap(have, nested), childMap(want, nested), path)...)
 		}
 	}
-	for name := range child(want, "properties") {
+	for name := range childMap(want, "properties") {
 		at := strings.TrimPrefix(path+"."+name, ".")
-		if field := child(child(have, "properties"), name); field != nil {
-			out = append(out, lackedIn(field, child(child(want, "properties"), name), at)...)
+		if field := childMap(childMap(have, "properties"), name); field != nil {
+			out = append(out, missingInSchema(field, childMap(childMap(want, "properties"), name), at)...)
 		} else {
 			out = append(out, at)
 		}
@@ -106,7 +107,7 @@ func lackedIn(have, want map[string]any, path string) (out []string) {
 	return out
 }
 
-func child(m map[string]any, name string) map[string]any {
+func childMap(m map[string]any, name string) map[string]any {
 	out, _ := m[name].(map[string]any)
 	return out
 }

@@ -20,22 +20,22 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// tokenLife is how long a token is valid, unless the cluster limits it, as EKS and GKE do. The control plane may be
-// down for almost that long without losing the cluster.
+// tokenLife is the requested lifetime of a token. Some clusters, such as EKS and GKE, grant less. The control plane can
+// be down for almost the whole lifetime without losing access to the cluster.
 const tokenLife = 7 * 24 * time.Hour
 
 // Token is a token of Fleetgate's service account.
 type Token struct {
 	value    string
-	Life     time.Duration // that the API server has granted; 0 = it does not expire
-	Warnings []string      // of the API server
-	Secret   string        // "namespace/name" of the one that holds a token that does not expire
+	Life     time.Duration // the lifetime that the API server granted; 0 if the token does not expire
+	Warnings []string      // warnings from the API server
+	Secret   string        // for a token that does not expire, the "namespace/name" of its Secret
 }
 
-// warnings collects those of an API server. It implements rest.WarningHandlerWithContext.
-type warnings []string
+// warningCollector collects the warnings from an API server. It implements rest.WarningHandlerWithContext.
+type warningCollector []string
 
-func (w *warnings) HandleWarningHeaderWithContext(_ context.Context, _ int, _, text string) {
+func (w *warningCollector) HandleWarningHeaderWithContext(_ context.Context, _ int, _, text string) {
 	*w = append(*w, kubeclient.SanitizeText(text))
 }
 
@@ -46,7 +46,7 @@ func (p *Person) Token(ctx context.Context) (t Token, err error) {
 		return t, err
 	}
 	c := rest.CopyConfig(p.config)
-	c.WarningHandlerWithContext = (*warnings)(&t.Warnings)
+	c.WarningHandlerWithContext = (*warningCollector)(&t.Warnings)
 	client, err := dynamic.NewForConfig(c)
 	if err == nil {
 		t.value, err = requestToken(ctx, client, namespace, account, tokenLife)
@@ -61,12 +61,12 @@ var secrets = corev1.SchemeGroupVersion.WithResource("secrets")
 // tokenLabel marks the Secrets that LastingToken creates.
 const tokenLabel = "fleetgate.io/token"
 
-// lastingTimeout bounds how long LastingToken waits for the token controller of Kubernetes.
-const lastingTimeout = time.Minute
+// tokenControllerTimeout bounds how long LastingToken waits for the token controller of Kubernetes.
+const tokenControllerTimeout = time.Minute
 
 // LastingToken returns a new token that is valid as long as its Secret exists.
 func (p *Person) LastingToken(ctx context.Context) (Token, error) {
-	ctx, cancel := context.WithTimeout(ctx, lastingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, tokenControllerTimeout)
 	defer cancel()
 	namespace, err := p.InstalledIn(ctx)
 	if err != nil {
@@ -94,7 +94,7 @@ func (p *Person) LastingToken(ctx context.Context) (Token, error) {
 	return Token{}, fmt.Errorf("creating a token that does not expire: %w", kubeclient.SanitizeError(err))
 }
 
-// RevokeOtherTokens deletes the Secrets that LastingToken has created, except that of a token that is in use.
+// RevokeOtherTokens deletes the Secrets that LastingToken has created, except the Secret of inUse.
 func (p *Person) RevokeOtherTokens(ctx context.Context, inUse Token) error {
 	namespace, err := p.InstalledIn(ctx)
 	if err != nil {
@@ -108,8 +108,8 @@ func (p *Person) RevokeOtherTokens(ctx context.Context, inUse Token) error {
 		metav1.DeleteOptions{}, which))
 }
 
-// Kubeconfig returns a kubeconfig with a new token of Fleetgate's service account. server is the address at which the
-// replicas reach the cluster, "" = the address in the person's kubeconfig.
+// Kubeconfig returns a kubeconfig with a new token for Fleetgate's service account. server is the address at which the
+// replicas reach the cluster. If it is empty, the address in the user's kubeconfig applies.
 func (p *Person) Kubeconfig(ctx context.Context, server string) ([]byte, error) {
 	token, err := p.Token(ctx)
 	if err != nil {
@@ -118,13 +118,14 @@ func (p *Person) Kubeconfig(ctx context.Context, server string) ([]byte, error) 
 	return kubeconfigOf(p.cluster(server), token)
 }
 
-// Kubeconfigs returns the kubeconfigs with which the replicas may reach the cluster at server, most likely first. The
-// person's kubeconfig may lead to a proxy, whose CA and name say nothing about another address. So for such an address
-// the first has the cluster's own CA, and the second that of the person's kubeconfig.
+// Kubeconfigs returns candidate kubeconfigs with which the replicas may reach the cluster at server, the most likely
+// first. The user's kubeconfig may point to a proxy, whose CA and server name do not apply to other addresses. So if
+// server differs from the user's address, the first candidate has the cluster's own CA, and the second has the CA from
+// the user's kubeconfig.
 func (p *Person) Kubeconfigs(ctx context.Context, server string, token Token) (out [][]byte, err error) {
 	clusters := []*clientcmdapi.Cluster{p.cluster(server)}
 	if clusters[0].Server != p.config.Host {
-		own, err := p.authority(ctx)
+		own, err := p.clusterCA(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -142,8 +143,9 @@ func (p *Person) Kubeconfigs(ctx context.Context, server string, token Token) (o
 	return out, nil
 }
 
-// authority returns the CA certificate with which pods verify the API server, or "" if the person cannot find it.
-func (p *Person) authority(ctx context.Context) (string, error) {
+// clusterCA returns the CA certificate with which pods verify the API server, or "" if it is missing or the user may
+// not read it.
+func (p *Person) clusterCA(ctx context.Context) (string, error) {
 	root, err := p.client.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).
 		Namespace(metav1.NamespaceSystem).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
@@ -156,7 +158,7 @@ func (p *Person) authority(ctx context.Context) (string, error) {
 	return own, err
 }
 
-// cluster returns the cluster of the person's kubeconfig, at another address unless server is "".
+// cluster returns the cluster entry of the user's kubeconfig. A non-empty server replaces its address.
 func (p *Person) cluster(server string) *clientcmdapi.Cluster {
 	if server == "" {
 		server = p.config.Host

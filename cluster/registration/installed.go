@@ -17,12 +17,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// installedBinding is a ClusterRoleBinding that only an installation has, and whose subject is in the namespace of the
-// installation. A search of all namespaces would also find what any tenant has put there, and send users' tokens to it.
+// installedBinding names a ClusterRoleBinding that exists only where Fleetgate is installed. Its subject reveals the
+// installation's namespace. Searching all namespaces instead could find a tenant's fake installation, which would then
+// receive users' tokens.
 const installedBinding = "fleetgate-hold"
 
-// InstalledIn returns the namespace in which Fleetgate is installed in this cluster. It returns Namespace if Fleetgate
-// is not installed there, or if the person may not find out.
+// InstalledIn returns the namespace in which Fleetgate is installed in this cluster. It returns the default, Namespace,
+// if Fleetgate is not installed there or the user lacks the permission to check.
 func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -46,7 +47,8 @@ func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 	return Namespace, nil
 }
 
-// namespaceOf returns the namespace of one of Fleetgate's StatefulSets. Only that of the installation can be chosen.
+// namespaceOf returns the namespace of one of Fleetgate's StatefulSets. Only the control plane's StatefulSet can be
+// outside the default namespace.
 func (p *Person) namespaceOf(ctx context.Context, statefulSet string) (string, error) {
 	if statefulSet != account {
 		return Namespace, nil
@@ -54,9 +56,9 @@ func (p *Person) namespaceOf(ctx context.Context, statefulSet string) (string, e
 	return p.InstalledIn(ctx)
 }
 
-// objects returns what this cluster needs as a member. If Fleetgate is installed in another namespace of it, that is
-// only the right to renew a token: the other objects have the same names as those of the installation, and would take
-// its rights away.
+// objects returns the objects that this cluster needs as a member cluster. If Fleetgate is installed in this cluster
+// outside the default namespace, it returns only the RBAC objects for renewing a token. The other objects have the same
+// names as the installation's objects, and applying them would revoke the installation's permissions.
 func (p *Person) objects(ctx context.Context, of scope.Scope) ([]*unstructured.Unstructured, error) {
 	namespace, err := p.InstalledIn(ctx)
 	if err != nil {

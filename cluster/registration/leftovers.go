@@ -28,61 +28,64 @@ const (
 
 var gatewayClasses = schema.GroupVersionResource{Group: gatewayv1.GroupName, Version: "v1", Resource: "gatewayclasses"}
 
-// remains describes objects of Fleetgate in a cluster that has no installation.
-type remains struct {
-	what     string // Point.What
-	provided string // precedes the command that removes them
+// leftoverKind holds the wording for reporting Fleetgate's objects in a cluster that has no installation.
+type leftoverKind struct {
+	what          string // the value for Point.What
+	commandPrefix string // the text before the command that removes the objects
 }
 
 var (
-	ofUninstalled = remains{"leftover", "unless you install it again: "}
+	uninstallLeftovers = leftoverKind{"leftover", "unless you install it again: "}
 	// A member cluster cannot tell whether its installation still exists.
-	ofMember = remains{"member", "an installation in another cluster needs that, and fleetgate cluster remove " +
-		"removes it. Only if that installation was uninstalled: "}
+	memberLeftovers = leftoverKind{"member", "an installation in another cluster needs that, and " +
+		"fleetgate cluster remove removes it. Only if that installation was uninstalled: "}
 )
 
-// leftovers returns a point for each thing that an uninstall may have left in the cluster, with the command that
-// removes it. Only what certainly blocks a deletion fails. uninstalled means that the StatefulSet is known to be gone.
-func (p *Person) leftovers(ctx context.Context, namespace string, uninstalled bool) []Point {
-	points := p.stuckRights(ctx, namespace)
+// findLeftovers returns a Point for each leftover of an uninstall, with the command that removes it. A Point fails only
+// if its leftover certainly blocks a deletion. uninstalled means that the StatefulSet is known to be gone.
+func (p *Person) findLeftovers(ctx context.Context, namespace string, uninstalled bool) []Point {
+	points := p.findStuckRBAC(ctx, namespace)
 	if !uninstalled {
 		return points
 	}
 	bindings, err := p.ownBindings(ctx)
 	if err != nil {
-		return append(points, unsearched(ofUninstalled.what, err))
+		return append(points, failedSearchPoint(uninstallLeftovers.what, err))
 	}
-	of := remainsOf(bindings)
-	return slices.Concat(points, p.heldClasses(ctx, of), p.grantedRights(bindings, of), p.keptData(ctx, namespace))
+	of := leftoverKindOf(bindings)
+	return slices.Concat(points, p.findHeldClasses(ctx, of), p.bindingPoints(bindings, of),
+		p.findKeptData(ctx, namespace))
 }
 
-// unsearched is the point for a search that failed. A user who lacks the permission for it has no problem.
-func unsearched(what string, err error) Point {
-	point := unreadable(what, err)
+// failedSearchPoint returns the Point for a search that failed. The Point is OK if the user merely lacks the permission
+// to search.
+func failedSearchPoint(what string, err error) Point {
+	point := readErrorPoint(what, err)
 	if apierrors.IsForbidden(err) {
 		return Point{What: what, OK: true, Detail: "not checked: " + point.Detail}
 	}
 	return point
 }
 
-// remainsOf tells a member cluster from a former home cluster. An uninstall leaves at most the binding that Helm keeps,
-// and the one with which voters renew their token, unless it has deleted only the namespace.
-func remainsOf(bindings []unstructured.Unstructured) remains {
-	of := ofUninstalled
+// leftoverKindOf decides from the bindings whether a cluster is a member cluster or a former home cluster. An uninstall
+// leaves at most two bindings: the binding that Helm keeps, and the binding with which voters renew their token. An
+// uninstall that deleted only the namespace also leaves installedBinding.
+func leftoverKindOf(bindings []unstructured.Unstructured) leftoverKind {
+	of := uninstallLeftovers
 	for _, b := range bindings {
 		switch b.GetName() {
 		case installedBinding:
-			return ofUninstalled
+			return uninstallLeftovers
 		case releaseBinding, "fleetgate-token":
 		default:
-			of = ofMember
+			of = memberLeftovers
 		}
 	}
 	return of
 }
 
-// kubectl returns a command line for the person's context.
-func (p *Person) kubectl(namespace, arguments string) string {
+// kubectlCommand returns a kubectl command line for the user's context.
+func (p *Person) kubectlCommand(namespace, arguments string) string {
 	command := "kubectl"
 	if p.Context != "" {
 		command += " --context " + p.Context
@@ -93,15 +96,17 @@ func (p *Person) kubectl(namespace, arguments string) string {
 	return command + " " + arguments
 }
 
-// removeFinalizer returns the command that removes one finalizer from an object, and keeps the others.
-func (p *Person) removeFinalizer(o *unstructured.Unstructured, finalizer string) string {
+// removeFinalizerCommand returns a kubectl command that removes one finalizer from an object, and keeps its other
+// finalizers.
+func (p *Person) removeFinalizerCommand(o *unstructured.Unstructured, finalizer string) string {
 	others, _ := json.Marshal(slices.DeleteFunc(o.GetFinalizers(), func(f string) bool { return f == finalizer }))
-	return p.kubectl(o.GetNamespace(), fmt.Sprintf(`patch %s %s --type merge -p '{"metadata":{"finalizers":%s}}'`,
+	return p.kubectlCommand(o.GetNamespace(), fmt.Sprintf(`patch %s %s --type merge -p '{"metadata":{"finalizers":%s}}'`,
 		strings.ToLower(o.GetKind()), o.GetName(), others))
 }
 
-// stuckRights finds the account and the binding whose deletion waits for a replica.
-func (p *Person) stuckRights(ctx context.Context, namespace string) (points []Point) {
+// findStuckRBAC reports Fleetgate's ServiceAccount and release binding if their deletion waits for a replica to remove
+// a finalizer.
+func (p *Person) findStuckRBAC(ctx context.Context, namespace string) (points []Point) {
 	binding, err := p.client.Resource(rbacv1.SchemeGroupVersion.WithResource("clusterrolebindings")).Get(ctx,
 		releaseBinding, metav1.GetOptions{})
 	var found []*unstructured.Unstructured
@@ -115,12 +120,12 @@ func (p *Person) stuckRights(ctx context.Context, namespace string) (points []Po
 	}
 	for _, err := range []error{err, other} {
 		if err != nil && !apierrors.IsNotFound(err) {
-			points = append(points, unsearched("leftover", err))
+			points = append(points, failedSearchPoint("leftover", err))
 		}
 	}
 	for _, o := range found {
 		if o.GetDeletionTimestamp() != nil && slices.Contains(o.GetFinalizers(), releaseFinalizer) {
-			points = append(points, Point{What: "leftover", Remedy: p.removeFinalizer(o, releaseFinalizer),
+			points = append(points, Point{What: "leftover", Remedy: p.removeFinalizerCommand(o, releaseFinalizer),
 				Detail: fmt.Sprintf("%s %s is being deleted, and waits for a replica to remove its finalizer; "+
 					"new replicas cannot start until it is gone", o.GetKind(), o.GetName())})
 		}
@@ -128,7 +133,8 @@ func (p *Person) stuckRights(ctx context.Context, namespace string) (points []Po
 	return points
 }
 
-// accountNamespace returns the namespace of the account of Fleetgate that a binding names, "" = it names none.
+// accountNamespace returns the namespace of the Fleetgate service account among a binding's subjects, or "" if there is
+// none.
 func accountNamespace(binding *unstructured.Unstructured) string {
 	subjects, _ := binding.Object["subjects"].([]any)
 	for _, s := range subjects {
@@ -142,7 +148,7 @@ func accountNamespace(binding *unstructured.Unstructured) string {
 	return ""
 }
 
-// ownClasses returns the GatewayClasses whose controller name is Fleetgate's default, or is in its domain.
+// ownClasses returns the GatewayClasses whose controller name is in the fleetgate.io domain, as the default name is.
 func (p *Person) ownClasses(ctx context.Context) ([]unstructured.Unstructured, error) {
 	classes, err := p.client.Resource(gatewayClasses).List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
@@ -161,20 +167,20 @@ func controllerOf(class *unstructured.Unstructured) string {
 	return name
 }
 
-// heldClasses finds the GatewayClasses that cannot be deleted without a replica.
-func (p *Person) heldClasses(ctx context.Context, of remains) (points []Point) {
+// findHeldClasses reports the GatewayClasses that have a finalizer which only a replica removes.
+func (p *Person) findHeldClasses(ctx context.Context, of leftoverKind) (points []Point) {
 	classes, err := p.ownClasses(ctx)
 	if err != nil {
-		return []Point{unsearched(of.what, err)}
+		return []Point{failedSearchPoint(of.what, err)}
 	}
 	for _, class := range classes {
 		if !slices.Contains(class.GetFinalizers(), gatewayv1.GatewayClassFinalizerGatewaysExist) {
 			continue
 		}
 		name, fix := "GatewayClass "+class.GetName(),
-			p.removeFinalizer(&class, gatewayv1.GatewayClassFinalizerGatewaysExist)
-		point := Point{What: of.what, OK: true, Detail: name + " has Fleetgate's finalizer; " + of.provided + fix}
-		if class.GetDeletionTimestamp() != nil && of == ofUninstalled {
+			p.removeFinalizerCommand(&class, gatewayv1.GatewayClassFinalizerGatewaysExist)
+		point := Point{What: of.what, OK: true, Detail: name + " has Fleetgate's finalizer; " + of.commandPrefix + fix}
+		if class.GetDeletionTimestamp() != nil && of == uninstallLeftovers {
 			point = Point{What: of.what, Detail: name + " is being deleted, and has Fleetgate's finalizer", Remedy: fix}
 		}
 		points = append(points, point)
@@ -182,7 +188,8 @@ func (p *Person) heldClasses(ctx context.Context, of remains) (points []Point) {
 	return points
 }
 
-// ownBindings returns the bindings with which Fleetgate's manifests give its accounts permissions.
+// ownBindings returns the RoleBindings and ClusterRoleBindings that Fleetgate's manifests create for its service
+// accounts.
 func (p *Person) ownBindings(ctx context.Context) (own []unstructured.Unstructured, err error) {
 	for _, resource := range []string{"clusterrolebindings", "rolebindings"} {
 		all, err := p.client.Resource(rbacv1.SchemeGroupVersion.WithResource(resource)).List(ctx, metav1.ListOptions{})
@@ -190,17 +197,18 @@ func (p *Person) ownBindings(ctx context.Context) (own []unstructured.Unstructur
 			return nil, err
 		}
 		own = append(own, slices.DeleteFunc(all.Items, func(b unstructured.Unstructured) bool {
-			return accountNamespace(&b) == "" || b.GetDeletionTimestamp() != nil || !ownName.MatchString(b.GetName())
+			return accountNamespace(&b) == "" || b.GetDeletionTimestamp() != nil || !ownBindingName.MatchString(b.GetName())
 		})...)
 	}
 	return own, nil
 }
 
-// ownName matches the names of Fleetgate's bindings. Tenants can give theirs a name that is not safe in a command.
-var ownName = regexp.MustCompile(`^fleetgate[-a-z0-9.]*$`)
+// ownBindingName matches the names of Fleetgate's bindings. It is strict, because a tenant could give a binding a name
+// that is unsafe in a shell command.
+var ownBindingName = regexp.MustCompile(`^fleetgate[-a-z0-9.]*$`)
 
-// grantedRights returns a point for the bindings of the cluster, and one for those of each namespace.
-func (p *Person) grantedRights(bindings []unstructured.Unstructured, of remains) (points []Point) {
+// bindingPoints returns one Point for the ClusterRoleBindings, and one for the RoleBindings of each namespace.
+func (p *Person) bindingPoints(bindings []unstructured.Unstructured, of leftoverKind) (points []Point) {
 	names := map[string][]string{} // by namespace
 	for _, b := range bindings {
 		names[b.GetNamespace()] = append(names[b.GetNamespace()], b.GetName())
@@ -211,13 +219,13 @@ func (p *Person) grantedRights(bindings []unstructured.Unstructured, of remains)
 			resource, where = "clusterrolebindings", "this cluster"
 		}
 		points = append(points, Point{What: of.what, OK: true, Detail: "Fleetgate has permissions in " + where + "; " +
-			of.provided + p.kubectl(in, "delete "+resource+" "+strings.Join(names[in], " "))})
+			of.commandPrefix + p.kubectlCommand(in, "delete "+resource+" "+strings.Join(names[in], " "))})
 	}
 	return points
 }
 
-// keptData finds the keys of an installation that was uninstalled.
-func (p *Person) keptData(ctx context.Context, namespace string) []Point {
+// findKeptData reports whether the namespace still has the keys and data of an uninstalled installation.
+func (p *Person) findKeptData(ctx context.Context, namespace string) []Point {
 	configMaps := p.client.Resource(schema.GroupVersionResource{Version: "v1", Resource: "configmaps"})
 	if _, err := configMaps.Namespace(namespace).Get(ctx, "fleetgate-group", metav1.GetOptions{}); err != nil {
 		return nil

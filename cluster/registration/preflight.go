@@ -20,15 +20,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// The versions that a cluster needs.
+// The supported versions of Kubernetes and the Gateway API.
 var (
 	oldestKubernetes = version.MajorMinor(1, 30)
 	oldestGatewayAPI = version.MajorMinor(1, 4)
 	newestGatewayAPI = version.MustParseGeneric(consts.BundleVersion)
 )
 
-// Preflight checks whether the person can install this release in a namespace, or upgrade the installation that is
-// there. It changes nothing. storageClass is that of the replicas' volumes, "" = the default one.
+// Preflight checks whether the user can install this release in a namespace, or upgrade the installation there. It
+// changes nothing. storageClass is the StorageClass for the replicas' volumes, or "" for the default class.
 func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) (points []Point, installed bool) {
 	ctx, cancel := context.WithTimeout(ctx, 3*kubeclient.RequestTimeout)
 	defer cancel()
@@ -50,21 +50,21 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 		points = append(points, Point{What: "installation", OK: true, Detail: "none in namespace " + namespace},
 			p.checkStorage(ctx, storageClass))
 	default:
-		points = append(points, unreadable("installation", err))
+		points = append(points, readErrorPoint("installation", err))
 	}
-	points = append(points, p.leftovers(ctx, namespace, apierrors.IsNotFound(err))...)
+	points = append(points, p.findLeftovers(ctx, namespace, apierrors.IsNotFound(err))...)
 	for _, right := range installerRights(namespace) {
 		point := checkRight(ctx, p.client, right)
-		point.Remedy = askAdministrator
+		point.Remedy = remedyUseAdmin
 		points = append(points, point)
 	}
 	return points, installed
 }
 
-const askAdministrator = "use the context of an administrator of the cluster"
+const remedyUseAdmin = "use the context of an administrator of the cluster"
 
-func unreadable(what string, err error) Point {
-	return Point{What: what, Detail: kubeclient.SanitizeError(err).Error(), Remedy: askAdministrator}
+func readErrorPoint(what string, err error) Point {
+	return Point{What: what, Detail: kubeclient.SanitizeError(err).Error(), Remedy: remedyUseAdmin}
 }
 
 func checkKubernetes(text string) Point {
@@ -73,10 +73,10 @@ func checkKubernetes(text string) Point {
 		Remedy: fmt.Sprintf("upgrade the cluster to %s or later", oldestKubernetes)}
 }
 
-// checkGatewayAPI checks the results of gatewayAPI.
+// checkGatewayAPI checks that the Gateway API release that gatewayAPI returned is supported.
 func checkGatewayAPI(release string, err error) Point {
 	if err != nil {
-		return unreadable("Gateway API", err)
+		return readErrorPoint("Gateway API", err)
 	}
 	point := Point{What: "Gateway API", Detail: "not installed", Remedy: installCRDs}
 	if release != "" {
@@ -89,7 +89,7 @@ func checkGatewayAPI(release string, err error) Point {
 	return point
 }
 
-// checkStatefulSet checks that a rolling update could begin: it does not replace pods while one is not ready.
+// checkStatefulSet checks that all pods are ready, because a rolling update replaces no pod while another is not ready.
 func checkStatefulSet(set *unstructured.Unstructured) Point {
 	want, _, _ := unstructured.NestedInt64(set.Object, "spec", "replicas")
 	ready, _, _ := unstructured.NestedInt64(set.Object, "status", "readyReplicas")
@@ -103,7 +103,7 @@ func (p *Person) checkStorage(ctx context.Context, name string) Point {
 	classes, err := p.client.Resource(schema.GroupVersionResource{Group: "storage.k8s.io", Version: "v1",
 		Resource: "storageclasses"}).List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return unreadable("storage", err)
+		return readErrorPoint("storage", err)
 	}
 	i := slices.IndexFunc(classes.Items, func(c unstructured.Unstructured) bool {
 		return c.GetName() == name ||
@@ -119,7 +119,7 @@ func (p *Person) checkStorage(ctx context.Context, name string) Point {
 	return point
 }
 
-// installerRights returns the rights with which the objects of an installation are applied.
+// installerRights returns the permissions that a user needs to apply the objects of an installation.
 func installerRights(namespace string) []Right {
 	right := func(in []string, group string, resources ...string) Right {
 		return Right{Namespaces: in, PolicyRule: rbacv1.PolicyRule{APIGroups: []string{group}, Resources: resources,

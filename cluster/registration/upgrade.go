@@ -18,17 +18,18 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// Upgrade is what differs between a member cluster and what an installation needs there.
+// Upgrade lists the changes that bring a member cluster in line with the installation's manifests.
 type Upgrade struct {
-	Changes []string // one for each object that is created or updated
-	Notes   []string // what is left as it is, and why
+	Changes []string // one description for each object to create or update
+	Notes   []string // the objects that are left unchanged, each with the reason
 	objects []*unstructured.Unstructured
 }
 
 // referencesRole is the ClusterRole whose binding users may replace with bindings in some namespaces.
 const referencesRole = "fleetgate-references"
 
-// PlanManifests adds to u the objects of Manifests that the cluster lacks, or has in another form. It changes nothing.
+// PlanManifests adds to u each object of Manifests that is missing or different in the cluster. It does not change the
+// cluster.
 func (p *Person) PlanManifests(ctx context.Context, u *Upgrade, of scope.Scope) error {
 	installed, err := p.Image(ctx, account)
 	if err != nil {
@@ -43,15 +44,15 @@ func (p *Person) PlanManifests(ctx context.Context, u *Upgrade, of scope.Scope) 
 		return err
 	}
 	for _, o := range all {
-		if err := p.plan(ctx, u, o); err != nil {
+		if err := p.planObject(ctx, u, o); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// PlanEdge adds to u the objects of edge replicas that differ from their manifests. It reports whether the cluster has
-// edge replicas. If it has none, it gets none.
+// PlanEdge adds to u the edge replicas' objects that differ from their manifests. It reports whether the cluster has
+// edge replicas. If the cluster has none, PlanEdge adds nothing.
 func (p *Person) PlanEdge(ctx context.Context, u *Upgrade, manifests string) (bool, error) {
 	if image, err := p.Image(ctx, edgeSet); err != nil || image == "" {
 		return false, err
@@ -61,16 +62,16 @@ func (p *Person) PlanEdge(ctx context.Context, u *Upgrade, manifests string) (bo
 		return true, err
 	}
 	for _, o := range all {
-		if err := p.plan(ctx, u, o); err != nil {
+		if err := p.planObject(ctx, u, o); err != nil {
 			return true, err
 		}
 	}
 	return true, nil
 }
 
-// plan adds an object to u if applying it would change the cluster. A dry run of the API server decides that, since
-// only it knows the defaults.
-func (p *Person) plan(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) error {
+// planObject adds an object to u if applying it would change the cluster. It uses a server-side dry run, because only
+// the API server knows the defaults.
+func (p *Person) planObject(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
 	old, err := p.at(o).Get(ctx, o.GetName(), metav1.GetOptions{})
@@ -78,12 +79,12 @@ func (p *Person) plan(ctx context.Context, u *Upgrade, o *unstructured.Unstructu
 		return p.planCreation(ctx, u, o)
 	}
 	if err != nil {
-		return fmt.Errorf("reading %s: %w", describe(o), kubeclient.SanitizeError(err))
+		return fmt.Errorf("reading %s: %w", describeObject(o), kubeclient.SanitizeError(err))
 	}
 	switch o.GetKind() {
 	case "CustomResourceDefinition":
-		if len(lackedFields(o, old)) > 0 && len(lackedFields(old, o)) == 0 {
-			u.Notes = append(u.Notes, describe(o)+" is newer than this command, and stays as it is")
+		if len(missingFields(o, old)) > 0 && len(missingFields(old, o)) == 0 {
+			u.Notes = append(u.Notes, describeObject(o)+" is newer than this command, and stays as it is")
 			return nil
 		}
 	case "StatefulSet":
@@ -91,12 +92,12 @@ func (p *Person) plan(ctx context.Context, u *Upgrade, o *unstructured.Unstructu
 	}
 	next, err := p.patch(ctx, o.DeepCopy(), old, metav1.DryRunAll)
 	if err != nil {
-		return fmt.Errorf("trying to update %s: %w", describe(o), kubeclient.SanitizeError(err))
+		return fmt.Errorf("trying to update %s: %w", describeObject(o), kubeclient.SanitizeError(err))
 	}
 	if sameContent(old, next) {
 		return nil
 	}
-	change := "update " + describe(o)
+	change := "update " + describeObject(o)
 	if from, to := imageOf(old), imageOf(next); from != to {
 		change += kubeclient.SanitizeText(fmt.Sprintf(" from image %s to %s", from, to))
 	}
@@ -104,13 +105,13 @@ func (p *Person) plan(ctx context.Context, u *Upgrade, o *unstructured.Unstructu
 	return nil
 }
 
-// planCreation adds an object that does not exist to u, unless it is missing for a reason.
+// planCreation adds a missing object to u. If the object should not or cannot be created, it adds a note instead.
 func (p *Person) planCreation(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) (err error) {
-	var why string // if the request below finds nothing
+	var why string // the note to add if the request below returns NotFound
 	switch namespace := o.GetNamespace(); {
 	case o.GetKind() == "ClusterRoleBinding" && o.GetName() == referencesRole &&
 		!slices.Contains(u.Changes, "create ClusterRole "+referencesRole):
-		u.Notes = append(u.Notes, describe(o)+" was deleted, and is not created again: it allows reading all Secrets")
+		u.Notes = append(u.Notes, describeObject(o)+" was deleted, and is not created again: it allows reading all Secrets")
 		return nil
 	case namespace != "" && namespace != Namespace:
 		why = "namespace " + namespace + " does not exist, so it gets no permissions"
@@ -122,16 +123,16 @@ func (p *Person) planCreation(ctx context.Context, u *Upgrade, o *unstructured.U
 	}
 	switch {
 	case err == nil:
-		u.Changes, u.objects = append(u.Changes, "create "+describe(o)), append(u.objects, o)
+		u.Changes, u.objects = append(u.Changes, "create "+describeObject(o)), append(u.objects, o)
 	case !apierrors.IsNotFound(err):
-		return fmt.Errorf("trying to create %s: %w", describe(o), kubeclient.SanitizeError(err))
+		return fmt.Errorf("trying to create %s: %w", describeObject(o), kubeclient.SanitizeError(err))
 	case !slices.Contains(u.Notes, why):
 		u.Notes = append(u.Notes, why)
 	}
 	return nil
 }
 
-func describe(o *unstructured.Unstructured) string {
+func describeObject(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + strings.TrimPrefix(o.GetNamespace()+"/"+o.GetName(), "/")
 }
 
@@ -148,8 +149,8 @@ func sameContent(a, b *unstructured.Unstructured) bool {
 	return reflect.DeepEqual(content(a), content(b))
 }
 
-// keepSettings copies what an operator may have adjusted in a StatefulSet to its new manifest: its size, volumes,
-// placement and resources. Fields that the manifest does not set are kept anyway.
+// keepSettings copies the settings that an operator may have adjusted from the existing StatefulSet to its new
+// manifest: the replica count, volumes, affinity and resources. Fields that the manifest does not set are kept anyway.
 func keepSettings(next, old *unstructured.Unstructured) {
 	keep := func(to, from map[string]any, path ...string) {
 		if v, ok, _ := unstructured.NestedFieldNoCopy(from, path...); ok {
@@ -162,7 +163,7 @@ func keepSettings(next, old *unstructured.Unstructured) {
 	keep(containerOf(next), containerOf(old), "resources")
 }
 
-// containerOf returns Fleetgate's container in a StatefulSet, or an empty one if the object has none.
+// containerOf returns Fleetgate's container in a StatefulSet, or an empty map if there is none.
 func containerOf(o *unstructured.Unstructured) map[string]any {
 	field, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "template", "spec", "containers")
 	all, _ := field.([]any)
@@ -199,7 +200,8 @@ func (p *Person) Image(ctx context.Context, statefulSet string) (string, error) 
 	return imageOf(o), nil
 }
 
-// EdgeImage returns the image in the manifests of edge replicas, which is that of the installation that printed them.
+// EdgeImage returns the image in the manifests of edge replicas. It is the image of the installation that generated the
+// manifests.
 func EdgeImage(manifests string) (string, error) {
 	all, err := parseEdge(manifests)
 	for _, o := range all {
@@ -214,13 +216,14 @@ func EdgeImage(manifests string) (string, error) {
 func (p *Person) ApplyUpgrade(ctx context.Context, u Upgrade) error {
 	for _, o := range u.objects {
 		if err := p.apply(ctx, o); err != nil {
-			return fmt.Errorf("applying %s: %w", describe(o), kubeclient.SanitizeError(err))
+			return fmt.Errorf("applying %s: %w", describeObject(o), kubeclient.SanitizeError(err))
 		}
 	}
 	return nil
 }
 
-// EdgeProgress returns how far the edge replicas are with an update, or "" if all of them are up to date and ready.
+// EdgeProgress describes the progress of an update of the edge replicas. It returns "" if all of them are up to date
+// and ready.
 func (p *Person) EdgeProgress(ctx context.Context) (string, error) {
 	var set appsv1.StatefulSet
 	if err := p.read(ctx, statefulSets, edgeSet, &set); err != nil {

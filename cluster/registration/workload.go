@@ -10,26 +10,27 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Workload adapts edge replicas or a voter to the cluster in which they run. The zero value changes nothing.
+// Workload holds the settings that adapt the manifests of edge replicas or a voter to the cluster in which they run.
+// The zero value changes nothing.
 type Workload struct {
 	PullSecrets        []string // names of Secrets in Namespace
-	StorageClass       string   // "" = the cluster's default
+	StorageClass       string   // empty for the cluster's default
 	NodeSelector       []string // KEY=VALUE
-	Tolerations        []string // KEY[=VALUE][:EFFECT], as kubectl taint writes taints
+	Tolerations        []string // KEY[=VALUE][:EFFECT], in the syntax of kubectl taint
 	ServiceAnnotations []string // KEY=VALUE
-	AssignedIDs        bool     // the cluster assigns the IDs of user and group, as OpenShift does
+	AssignedIDs        bool     // the cluster assigns the user and group IDs, as OpenShift does
 }
 
 // IsZero reports whether w changes nothing.
 func (w Workload) IsZero() bool { return !w.ChangesPods() && len(w.ServiceAnnotations) == 0 }
 
-// ChangesPods reports whether w changes more than the Service.
+// ChangesPods reports whether w changes the StatefulSet, and not just the Service.
 func (w Workload) ChangesPods() bool {
 	return len(w.PullSecrets)+len(w.NodeSelector)+len(w.Tolerations) > 0 || w.StorageClass != "" || w.AssignedIDs
 }
 
-// Adapt returns manifests with w applied to their StatefulSet, and to the Service through which that is reached. It
-// returns an error if a setting is invalid.
+// Adapt returns the manifests with w applied to their StatefulSet and to the Service that exposes it. It returns an
+// error if a setting is invalid.
 func (w Workload) Adapt(manifests string) (string, error) {
 	documents := strings.Split(manifests, "\n---\n")
 	all, err := parse(documents)
@@ -39,7 +40,7 @@ func (w Workload) Adapt(manifests string) (string, error) {
 	for i, o := range all {
 		switch {
 		case o.GetKind() == "StatefulSet" && w.ChangesPods():
-			err = w.adaptSet(o)
+			err = w.adaptStatefulSet(o)
 		case o.GetKind() == "Service" && slices.Contains([]string{edgeSet, VoterAccount}, o.GetName()) &&
 			len(w.ServiceAnnotations) > 0:
 			err = w.adaptService(o)
@@ -51,7 +52,7 @@ func (w Workload) Adapt(manifests string) (string, error) {
 		}
 		text, err := yaml.Marshal(o.Object)
 		if err != nil {
-			return "", fmt.Errorf("encoding %s: %w", describe(o), err)
+			return "", fmt.Errorf("encoding %s: %w", describeObject(o), err)
 		}
 		documents[i] = strings.TrimSpace(string(text))
 	}
@@ -59,31 +60,32 @@ func (w Workload) Adapt(manifests string) (string, error) {
 }
 
 func (w Workload) adaptService(o *unstructured.Unstructured) error {
-	annotations, err := pairs("service annotation", w.ServiceAnnotations, func(string) []string { return nil })
-	for key, value := range o.GetAnnotations() { // ours take precedence
+	annotations, err := parseKeyValues("service annotation", w.ServiceAnnotations, func(string) []string { return nil })
+	for key, value := range o.GetAnnotations() { // Built-in annotations take precedence.
 		annotations[key] = value
 	}
-	child(o.Object, "metadata")["annotations"] = annotations
+	childMap(o.Object, "metadata")["annotations"] = annotations
 	return err
 }
 
-func (w Workload) adaptSet(o *unstructured.Unstructured) (err error) {
-	spec := child(o.Object, "spec")
-	pod := child(child(spec, "template"), "spec")
+func (w Workload) adaptStatefulSet(o *unstructured.Unstructured) (err error) {
+	spec := childMap(o.Object, "spec")
+	pod := childMap(childMap(spec, "template"), "spec")
 	if w.AssignedIDs {
 		for _, id := range []string{"runAsUser", "runAsGroup", "fsGroup"} {
-			delete(child(pod, "securityContext"), id)
+			delete(childMap(pod, "securityContext"), id)
 		}
 	}
 	if len(w.NodeSelector) > 0 {
-		if pod["nodeSelector"], err = pairs("node selector", w.NodeSelector, validation.IsValidLabelValue); err != nil {
+		pod["nodeSelector"], err = parseKeyValues("node selector", w.NodeSelector, validation.IsValidLabelValue)
+		if err != nil {
 			return err
 		}
 	}
-	if err := setList(pod, "imagePullSecrets", w.PullSecrets, pullSecret); err != nil {
+	if err := setList(pod, "imagePullSecrets", w.PullSecrets, pullSecretRef); err != nil {
 		return err
 	}
-	if err := setList(pod, "tolerations", w.Tolerations, toleration); err != nil {
+	if err := setList(pod, "tolerations", w.Tolerations, parseToleration); err != nil {
 		return err
 	}
 	if w.StorageClass == "" {
@@ -92,12 +94,12 @@ func (w Workload) adaptSet(o *unstructured.Unstructured) (err error) {
 	claims, _ := spec["volumeClaimTemplates"].([]any)
 	for _, c := range claims {
 		c, _ := c.(map[string]any)
-		child(c, "spec")["storageClassName"] = w.StorageClass
+		childMap(c, "spec")["storageClassName"] = w.StorageClass
 	}
-	return invalid("storage class", w.StorageClass, validation.IsDNS1123Subdomain(w.StorageClass))
+	return validationError("storage class", w.StorageClass, validation.IsDNS1123Subdomain(w.StorageClass))
 }
 
-// setList sets a field to the converted values, unless there are none.
+// setList converts the values and stores them as a list in to[field]. It does nothing if there are no values.
 func setList(to map[string]any, field string, values []string, convert func(string) (map[string]any, error)) error {
 	var list []any
 	for _, v := range values {
@@ -111,12 +113,12 @@ func setList(to map[string]any, field string, values []string, convert func(stri
 	return nil
 }
 
-func pullSecret(name string) (map[string]any, error) {
-	return map[string]any{"name": name}, invalid("image pull secret", name, validation.IsDNS1123Subdomain(name))
+func pullSecretRef(name string) (map[string]any, error) {
+	return map[string]any{"name": name}, validationError("image pull secret", name, validation.IsDNS1123Subdomain(name))
 }
 
-// toleration parses KEY[=VALUE][:EFFECT]. Without a value it tolerates every value, and without an effect every effect.
-func toleration(text string) (map[string]any, error) {
+// parseToleration parses KEY[=VALUE][:EFFECT]. An omitted value or effect matches every value or effect.
+func parseToleration(text string) (map[string]any, error) {
 	taint, effect, hasEffect := strings.Cut(text, ":")
 	key, value, hasValue := strings.Cut(taint, "=")
 	out := map[string]any{"key": key, "operator": "Exists"}
@@ -130,11 +132,11 @@ func toleration(text string) (map[string]any, error) {
 			wrong = append(wrong, "the effect must be NoSchedule, PreferNoSchedule or NoExecute")
 		}
 	}
-	return out, invalid("toleration", text, wrong)
+	return out, validationError("toleration", text, wrong)
 }
 
-// pairs parses a list of KEY=VALUE.
-func pairs(what string, list []string, checkValue func(string) []string) (map[string]any, error) {
+// parseKeyValues parses a list of KEY=VALUE strings into a map.
+func parseKeyValues(what string, list []string, checkValue func(string) []string) (map[string]any, error) {
 	out := map[string]any{}
 	for _, text := range list {
 		key, value, ok := strings.Cut(text, "=")
@@ -142,7 +144,7 @@ func pairs(what string, list []string, checkValue func(string) []string) (map[st
 		if !ok {
 			wrong = []string{"write it as KEY=VALUE"}
 		}
-		if err := invalid(what, text, wrong); err != nil {
+		if err := validationError(what, text, wrong); err != nil {
 			return out, err
 		}
 		out[key] = value
@@ -150,7 +152,7 @@ func pairs(what string, list []string, checkValue func(string) []string) (map[st
 	return out, nil
 }
 
-func invalid(what, text string, wrong []string) error {
+func validationError(what, text string, wrong []string) error {
 	if len(wrong) == 0 {
 		return nil
 	}

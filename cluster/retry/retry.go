@@ -1,4 +1,4 @@
-// Package retry chooses the pauses between the attempts of something that keeps failing.
+// Package retry computes the pauses between attempts of a failing operation, using exponential backoff.
 package retry
 
 import (
@@ -18,12 +18,12 @@ type Backoff struct {
 
 // Next returns the pause after a failure, in whole milliseconds.
 func (b *Backoff) Next() time.Duration {
-	if b.steps == nil { // wait.Backoff only adds jitter, so it starts from three quarters
+	if b.steps == nil { // wait.Backoff's jitter only lengthens a pause, so start at three quarters.
 		b.steps = &wait.Backoff{Duration: b.First * 3 / 4, Cap: max(b.Longest*3/4, time.Millisecond), Factor: 2,
 			Jitter: 1.0 / 3, Steps: math.MaxInt}
 	}
 	return b.steps.Step().Round(time.Millisecond)
 }
 
-// Reset makes the next pause the first one again.
+// Reset restarts the backoff at First.
 func (b *Backoff) Reset() { b.steps = nil }

@@ -28,7 +28,7 @@ var groupFaults = []seeded.Fault{
 		Right: "err := g.awaitFuture(ctx, func() raft.Future { return g.raft.Barrier(barrierTimeout) })",
 		Wrong: "err := ctx.Err()"},
 	{Name: "no vote for voters that joined unseen", File: "cluster/group/guard.go",
-		Right: "r != nil && lastOf(r).olderThan(logOf(rpc.Command))",
+		Right: "r != nil && lastOf(r).olderThan(candidatePosition(rpc.Command))",
 		Wrong: "false && r != nil"},
 	{Name: "ready before it counts", File: "cluster/group/ready.go",
 		Right: "if g.ready.Load() {",
@@ -37,7 +37,7 @@ var groupFaults = []seeded.Fault{
 		Right: "g.caughtUp(ctx) && g.isVoter()",
 		Wrong: "g.caughtUp(ctx)"},
 	{Name: "a silent connection is kept", File: "cluster/group/internal/peer/link.go",
-		Right: "			l.silent.Store(true)\n			_ = l.conn.Close()\n",
+		Right: "			l.timedOut.Store(true)\n			_ = l.conn.Close()\n",
 		Wrong: ""},
 }
 

@@ -31,7 +31,7 @@ var seededShards = []seeded.Fault{
 // seededServing are defects of serving proxies.
 var seededServing = []seeded.Fault{
 	{Name: "a new group takes what it has not read yet from proxies", File: "cmd/replica/internal/serving/complete.go",
-		Right: "	return p.complete.ofFleet(cluster, fleet)\n",
+		Right: "	return p.completeness.fleetDone(cluster, fleet)\n",
 		Wrong: "	_ = cluster\n	return nil\n"},
 	{Name: "endpoints are sent while the log is replayed", File: "xds/hold.go",
 		Right: "case it.fresh > sub.began && !doubted:",
@@ -47,7 +47,7 @@ var seededServing = []seeded.Fault{
 // seededLasting are defects that trust a replica although it is behind.
 var seededLasting = []seeded.Fault{
 	{Name: "a new owner ignores the watermarks", File: "shard/watermark.go",
-		Right: "place == whole || c.compiler.DependsOn(k, place)",
+		Right: "place == wholeSource || c.compiler.DependsOn(k, place)",
 		Wrong: "false && c.compiler.DependsOn(k, place)"},
 	{Name: "an owner that lags keeps its shards", File: "shard/reach.go",
 		Right: "since[s][c], unread[s][c] = at, true",

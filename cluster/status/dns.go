@@ -11,9 +11,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// settleDNS moves the condition about DNS to the end, because commands show the first bad one. If it is Unknown, as for
-// a leader that has not read the records yet, the present one of the same generation stays. A refusal by the domains
-// does not, since that leader would have repeated it.
+// settleDNS moves the DNS condition to the end of want, because CLI commands show only the first bad condition.
+//
+// The condition is Unknown while a new leader has not read the DNS records. In that case, settleDNS keeps the present
+// condition if it has the same generation. It does not keep a refusal based on --dns-domains (NotConfigured or
+// NotAllowed), because the new leader would already have reported the refusal if it still applied.
 func settleDNS(want, present []metav1.Condition) []metav1.Condition {
 	i := slices.IndexFunc(want, func(c metav1.Condition) bool { return c.Type == record.ConditionDNS })
 	if i < 0 {

@@ -13,20 +13,21 @@ import (
 // Ending describes why Fleetgate stops writing the statuses of objects. Without a final status, they would show their
 // last state forever.
 type Ending struct {
-	// Served means that the objects are still served. They then keep their addresses and Accepted, from which other
-	// controllers derive DNS records.
+	// Served means that the objects are still served. They then keep their addresses and their Accepted condition, from
+	// which other controllers derive DNS records.
 	Served      bool
 	Message     string
 	Controllers []string
 	Now         metav1.Time
 }
 
-// Final returns the last status of an object, as JSON. Entries and conditions of other controllers are kept.
+// Final returns, as JSON, the final status to write for an object. It keeps the entries and conditions of other
+// controllers.
 func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, error) {
-	end := func(conditions *[]metav1.Condition) { e.end(conditions, generation) }
+	end := func(conditions *[]metav1.Condition) { e.setFinalConditions(conditions, generation) }
 	switch kind {
 	case "Gateway":
-		return rewrite(present, func(s *gatewayv1.GatewayStatus) {
+		return editStatus(present, func(s *gatewayv1.GatewayStatus) {
 			end(&s.Conditions)
 			if !e.Served {
 				s.Addresses, s.Listeners, s.AttachedListenerSets = nil, nil, nil
@@ -36,7 +37,7 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 			}
 		})
 	case "ListenerSet":
-		return rewrite(present, func(s *gatewayv1.ListenerSetStatus) {
+		return editStatus(present, func(s *gatewayv1.ListenerSetStatus) {
 			end(&s.Conditions)
 			if !e.Served {
 				s.Listeners = nil
@@ -46,11 +47,11 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 			}
 		})
 	case "GatewayClass":
-		return rewrite(present, func(s *gatewayv1.GatewayClassStatus) { end(&s.Conditions) })
+		return editStatus(present, func(s *gatewayv1.GatewayClassStatus) { end(&s.Conditions) })
 	case mcsv1beta1.ServiceExportKindName:
-		return rewrite(present, func(s *mcsv1beta1.ServiceExportStatus) { end(&s.Conditions) })
+		return editStatus(present, func(s *mcsv1beta1.ServiceExportStatus) { end(&s.Conditions) })
 	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
-		return rewrite(present, func(s *gatewayv1.RouteStatus) {
+		return editStatus(present, func(s *gatewayv1.RouteStatus) {
 			for i, p := range s.Parents {
 				if slices.Contains(e.Controllers, string(p.ControllerName)) {
 					end(&s.Parents[i].Conditions)
@@ -58,7 +59,7 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 			}
 		})
 	}
-	return rewrite(present, func(s *gatewayv1.PolicyStatus) {
+	return editStatus(present, func(s *gatewayv1.PolicyStatus) {
 		for i, a := range s.Ancestors {
 			if slices.Contains(e.Controllers, string(a.ControllerName)) {
 				end(&s.Ancestors[i].Conditions)
@@ -67,8 +68,8 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 	})
 }
 
-// rewrite returns a changed status, or nil if the change has no effect.
-func rewrite[T any](present []byte, change func(*T)) ([]byte, error) {
+// editStatus decodes a JSON status, applies change, and encodes the result. It returns nil if nothing changed.
+func editStatus[T any](present []byte, change func(*T)) ([]byte, error) {
 	if len(present) == 0 {
 		return nil, nil
 	}
@@ -84,8 +85,8 @@ func rewrite[T any](present []byte, change func(*T)) ([]byte, error) {
 	return json.Marshal(s)
 }
 
-// end replaces the conditions that say that an object works.
-func (e Ending) end(conditions *[]metav1.Condition, generation int64) {
+// setFinalConditions replaces the conditions that report an object as working, such as Programmed.
+func (e Ending) setFinalConditions(conditions *[]metav1.Condition, generation int64) {
 	last := metav1.Condition{Status: metav1.ConditionUnknown, Reason: "NotReported", Message: e.Message,
 		ObservedGeneration: generation, LastTransitionTime: e.Now}
 	types := []string{"Programmed", ConditionRouteProgrammed}

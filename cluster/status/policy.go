@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxAncestors returns the API's limit for a kind.
+// maxAncestors returns how many status ancestors the Gateway API allows for a kind.
 func maxAncestors(kind string) int {
 	if kind == "XBackend" {
 		return 32
@@ -19,14 +19,14 @@ func maxAncestors(kind string) int {
 	return 16
 }
 
-// Policy composes the status of a policy, or of an XBackend, which has the same shape: an entry for each of our
-// Gateways, followed by those of other controllers, none of which is dropped.
+// Policy composes the status of a policy or of an XBackend, whose status has the same shape. The status has an entry
+// for each of our Gateways, followed by all entries of other controllers.
 func Policy(s assemble.PolicyStatus, now metav1.Time, present gatewayv1.PolicyStatus,
 	ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
 	return EnforcedPolicy(s, nil, now, present, ours)
 }
 
-// EnforcedPolicy is like Policy, and takes the condition Programmed from what Enforcements returns.
+// EnforcedPolicy is like Policy, but derives the Programmed condition from fleets, which is the result of Enforcements.
 func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, now metav1.Time,
 	present gatewayv1.PolicyStatus, ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
 	foreign := slices.DeleteFunc(slices.Clone(present.Ancestors),
@@ -47,18 +47,20 @@ func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, 
 		entry.Conditions = merge(before, want, now)
 		out.Ancestors = append(out.Ancestors, entry)
 	}
-	if u := s.Unserved; u != nil && len(foreign) == 0 { // otherwise another installation serves it, or says the same
+	// Report the policy as unserved only if no other controller has an entry. Otherwise another installation serves the
+	// policy, or already reports it as unserved.
+	if u := s.Unserved; u != nil && len(foreign) == 0 {
 		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref,
 			ControllerName: gatewayv1.GatewayController(u.Controller)}
 		entry.Conditions = merge(ancestorConditions(present, entry), u.Conditions, now)
 		out.Ancestors = append(out.Ancestors, entry)
 	}
-	out.Ancestors = append(fit(out.Ancestors, max(maxAncestors(s.Object.Kind)-len(foreign), 0)), foreign...)
+	out.Ancestors = append(truncateAncestors(out.Ancestors, max(maxAncestors(s.Object.Kind)-len(foreign), 0)), foreign...)
 	return out
 }
 
-// fit drops entries if there are too many. It keeps those where the policy is not enforced.
-func fit(all []gatewayv1.PolicyAncestorStatus, room int) []gatewayv1.PolicyAncestorStatus {
+// truncateAncestors limits the entries to room. It prefers to keep the entries in which the policy is not enforced.
+func truncateAncestors(all []gatewayv1.PolicyAncestorStatus, room int) []gatewayv1.PolicyAncestorStatus {
 	for i := len(all) - 1; i >= 0 && len(all) > room; i-- {
 		if conditionOf(all[i].Conditions, "Programmed").Status != metav1.ConditionFalse {
 			all = slices.Delete(all, i, i+1)
@@ -77,7 +79,7 @@ func ancestorConditions(present gatewayv1.PolicyStatus, entry gatewayv1.PolicyAn
 	return nil
 }
 
-// Enforcements returns, by Gateway, how many proxies have ACKed all that enforces a policy.
+// Enforcements returns, for each Gateway, how many proxies have ACKed all the configuration that enforces a policy.
 func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Convergence {
 	out := map[record.Key]Convergence{}
 	for _, a := range s.Ancestors {
@@ -90,19 +92,19 @@ func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Con
 		for _, part := range e.Parts {
 			out[a.Gateway] = state.Converged(fleet, e.Index, part)
 			if !rejects || out[a.Gateway].Rejected != "" {
-				break // the parts differ only in rejections
+				break // The parts' results differ only in their rejections.
 			}
 		}
 	}
 	return out
 }
 
-// policy composes the status of a policy. Unlike a route, it does not stay programmed while proxies lag: what they lack
-// may be a target that was open before, or the revocation of a password.
+// policy composes the status of a policy. Unlike a route, a policy does not stay Programmed while proxies lag, because
+// the missing update may protect a new target or revoke a password.
 func (w *Writer) policy(k record.Key) (composed, bool) {
 	s, ok := w.State.Policy(k)
 	fleets := Enforcements(w.State, s)
-	// A policy is often created with its targets and its Secrets.
+	// A policy is often created together with its targets and Secrets, so missing objects may arrive shortly.
 	out := composed{object: s.Object, pending: s.Unserved != nil,
 		build: func(present []byte, now metav1.Time) (any, error) {
 			var p gatewayv1.PolicyStatus

@@ -6,45 +6,46 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// queue holds the objects to process, in the order in which they get their turn. Every operation takes constant time.
+// queue is a fair queue of the objects to process. Every operation takes constant time.
 //
-// Groups, which are the objects of one kind in one namespace, take turns, and each offers its newest change. A
-// namespace with thousands of changes therefore does not delay the others, and its routes do not delay the Gateway that
-// counts them. A group that has not had a turn yet comes first: while a cluster with thousands of routes is being
-// added, a route that its author has just written gets its status at once.
+// A group is the objects of one kind in one namespace. Groups are served round-robin, and each group yields its newest
+// change first. A namespace with thousands of changes therefore delays neither other namespaces nor the Gateway that
+// counts its routes. A group that has not been served yet goes first. So while a cluster with thousands of routes is
+// being added, a route that a user has just written gets its status at once.
 //
-// Some turns go to the oldest change and to the backlog, which could otherwise wait forever while newer changes arrive.
+// The oldest change and the backlog are also served periodically, so that newer changes cannot starve them.
 type queue struct {
-	groups  map[groupKey]*group
-	turns   list.List // holds *group; the front is served next
-	changes list.List // holds *mark, oldest first
-	backlog list.List // holds each *mark that only a review has found, oldest first
-	taken   int
+	groups     map[groupKey]*queueGroup
+	groupOrder list.List // holds *group; the front is served next
+	changes    list.List // holds *mark, oldest first
+	backlog    list.List // holds the *marks that only a review has queued, oldest first
+	popCount   int
 }
 
-// fairEvery is the distance between two turns of the oldest change, and between two turns of the backlog.
-const fairEvery = 8
+// fairnessPeriod prevents starvation: of every fairnessPeriod pops, one serves the oldest change and one serves the
+// backlog.
+const fairnessPeriod = 8
 
 type groupKey struct {
 	namespace string
 	kind      record.Kind
 }
 
-type group struct {
-	changes list.List // holds *mark, newest first
-	turn    *list.Element
-	served  bool // the group has had a turn since it was last empty
+type queueGroup struct {
+	changes      list.List // holds *mark, newest first
+	orderElement *list.Element
+	served       bool // the group has been served since it was last empty
 }
 
-// place is the position of a mark in a queue; the zero value means that it is not queued.
-type place struct{ inGroup, inChanges, inBacklog *list.Element }
+// queuePosition holds a mark's elements in the lists of a queue. The zero value means that the mark is not queued.
+type queuePosition struct{ inGroup, inChanges, inBacklog *list.Element }
 
-func groupOf(m *mark) groupKey { return groupKey{m.key.Namespace, m.key.Kind} }
+func groupKeyOf(m *mark) groupKey { return groupKey{m.key.Namespace, m.key.Kind} }
 
-// push adds a mark, or makes it the newest change of its group.
+// push adds a mark to the queue. A mark that is already queued becomes the newest change of its group.
 func (q *queue) push(m *mark) {
-	if m.reviewed {
-		if m.place == (place{}) {
+	if m.fromReview {
+		if m.queuePosition == (queuePosition{}) {
 			m.inBacklog = q.backlog.PushBack(m)
 		}
 		return
@@ -52,9 +53,9 @@ func (q *queue) push(m *mark) {
 	if m.inBacklog != nil {
 		q.remove(m)
 	}
-	g := q.group(groupOf(m))
+	g := q.ensureGroup(groupKeyOf(m))
 	if !g.served {
-		q.turns.MoveToFront(g.turn)
+		q.groupOrder.MoveToFront(g.orderElement)
 	}
 	if m.inGroup != nil {
 		g.changes.MoveToFront(m.inGroup)
@@ -63,14 +64,14 @@ func (q *queue) push(m *mark) {
 	m.inGroup, m.inChanges = g.changes.PushFront(m), q.changes.PushBack(m)
 }
 
-func (q *queue) group(k groupKey) *group {
+func (q *queue) ensureGroup(k groupKey) *queueGroup {
 	g := q.groups[k]
 	if g == nil {
 		if q.groups == nil {
-			q.groups = map[groupKey]*group{}
+			q.groups = map[groupKey]*queueGroup{}
 		}
-		g = &group{}
-		q.groups[k], g.turn = g, q.turns.PushFront(g)
+		g = &queueGroup{}
+		q.groups[k], g.orderElement = g, q.groupOrder.PushFront(g)
 	}
 	return g
 }
@@ -78,21 +79,21 @@ func (q *queue) group(k groupKey) *group {
 // pop removes and returns the next mark, or nil if there is none.
 func (q *queue) pop() *mark {
 	var next *list.Element
-	switch turn := (q.taken + 1) % fairEvery; {
-	case q.changes.Len() == 0, turn == fairEvery/2 && q.backlog.Len() > 0:
+	switch turn := (q.popCount + 1) % fairnessPeriod; {
+	case q.changes.Len() == 0, turn == fairnessPeriod/2 && q.backlog.Len() > 0:
 		next = q.backlog.Front()
 	case turn == 0:
 		next = q.changes.Front()
 	default:
-		g := q.turns.Front().Value.(*group)
-		q.turns.MoveToBack(g.turn)
+		g := q.groupOrder.Front().Value.(*queueGroup)
+		q.groupOrder.MoveToBack(g.orderElement)
 		next, g.served = g.changes.Front(), true
 	}
 	if next == nil {
 		return nil
 	}
 	m := next.Value.(*mark)
-	q.taken++
+	q.popCount++
 	q.remove(m)
 	return m
 }
@@ -101,13 +102,13 @@ func (q *queue) remove(m *mark) {
 	if m.inBacklog != nil {
 		q.backlog.Remove(m.inBacklog)
 	} else {
-		g := q.groups[groupOf(m)]
+		g := q.groups[groupKeyOf(m)]
 		q.changes.Remove(m.inChanges)
 		g.changes.Remove(m.inGroup)
 		if g.changes.Len() == 0 {
-			q.turns.Remove(g.turn)
-			delete(q.groups, groupOf(m))
+			q.groupOrder.Remove(g.orderElement)
+			delete(q.groups, groupKeyOf(m))
 		}
 	}
-	m.place = place{}
+	m.queuePosition = queuePosition{}
 }

@@ -8,31 +8,32 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A review compares the statuses of many objects that have not changed with what they should be. A new writer reviews
-// all objects, which takes a minute of CPU time for 100,000, just when the shards of its predecessor are compiled
-// again. Reviews therefore run in the background, one object at a time, and what they find is written after changes.
+// A review is a background check that the statuses of unchanged objects are still correct. A new writer reviews all
+// objects, which takes a minute of CPU time per 100,000 objects, just when its predecessor's shards are being
+// recompiled. Reviews therefore check one object at a time, and the statuses of changed objects are written before the
+// corrections that reviews find.
 
-// reviewSlice is how long a review works before it rests.
-const reviewSlice = 2 * time.Millisecond
+// reviewTimeSlice is how long a review runs before it pauses.
+const reviewTimeSlice = 2 * time.Millisecond
 
-// reviewShare limits all reviews together to one part in so many of a core. Work is measured by the clock, so they use
-// less while the cores are busy.
-const reviewShare = 2
+// reviewCPUDivisor limits all reviews together to 1/reviewCPUDivisor of a core. Work is measured in wall-clock time, so
+// reviews use less CPU while the cores are busy.
+const reviewCPUDivisor = 2
 
-// longestRest limits the rest after a check that was blocked rather than working.
-const longestRest = time.Second
+// maxReviewPause caps the pause after a time slice that was long because a check blocked.
+const maxReviewPause = time.Second
 
-// review holds the objects of a lane that are still to be reviewed.
-type review struct {
-	keys   []record.Key // reviewed from the end
-	listed map[record.Key]bool
+// reviewQueue holds the objects of a lane that have not been reviewed yet.
+type reviewQueue struct {
+	keys   []record.Key // a stack: the last key is reviewed first
+	queued map[record.Key]bool
 	wake   chan struct{}
 }
 
-// Review has the statuses of objects checked in the background, in the order of keys, and before those of earlier
-// calls. Touch is for objects that have changed.
+// Review schedules a background check of the objects' statuses. The objects are checked in the order of keys, and
+// before the objects of earlier calls. Use Touch for objects that have changed.
 func (w *Writer) Review(keys []record.Key) {
-	const atOnce = 1024 // Touch must not wait for all of them
+	const atOnce = 1024 // keys added per lock acquisition, so that Touch is not blocked for long
 	for ; len(keys) > 0; keys = keys[:max(0, len(keys)-atOnce)] {
 		w.mu.Lock()
 		for i := len(keys) - 1; i >= max(0, len(keys)-atOnce); i-- {
@@ -42,26 +43,26 @@ func (w *Writer) Review(keys []record.Key) {
 	}
 }
 
-func (r *review) add(k record.Key) {
-	if r.listed == nil {
-		r.listed = map[record.Key]bool{}
+func (r *reviewQueue) add(k record.Key) {
+	if r.queued == nil {
+		r.queued = map[record.Key]bool{}
 		signal(r.wake)
 	}
-	if !r.listed[k] {
-		r.listed[k], r.keys = true, append(r.keys, k)
+	if !r.queued[k] {
+		r.queued[k], r.keys = true, append(r.keys, k)
 	}
 }
 
-// nextToReview removes and returns the next object, and false if there is none.
-func (w *Writer) nextToReview(r *review) (k record.Key, ok bool) {
+// nextToReview removes and returns the next object to review. It returns false if there is none.
+func (w *Writer) nextToReview(r *reviewQueue) (k record.Key, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(r.keys) == 0 {
-		r.keys, r.listed = nil, nil
+		r.keys, r.queued = nil, nil
 		return k, false
 	}
 	k, r.keys = r.keys[len(r.keys)-1], r.keys[:len(r.keys)-1]
-	delete(r.listed, k)
+	delete(r.queued, k)
 	return k, true
 }
 
@@ -86,25 +87,25 @@ func (w *Writer) reviewAll(ctx context.Context, l *lane) {
 		if !ok {
 			return
 		}
-		if !w.isSettled(ctx, k) {
+		if !w.isUpToDate(ctx, k) {
 			w.mu.Lock()
 			l.touch(k, w.Now(), true)
 			w.mu.Unlock()
 		}
-		if worked := time.Since(began); worked >= reviewSlice {
-			rest := worked * time.Duration(reviewShare*w.reviewing.Load()-1)
+		if worked := time.Since(began); worked >= reviewTimeSlice {
+			rest := worked * time.Duration(reviewCPUDivisor*w.reviewing.Load()-1)
 			select {
 			case <-ctx.Done():
-			case <-time.After(min(rest, longestRest)):
+			case <-time.After(min(rest, maxReviewPause)):
 			}
 			began = time.Now()
 		}
 	}
 }
 
-// isSettled reports whether an object has the right status and waits for nothing.
-func (w *Writer) isSettled(ctx context.Context, k record.Key) (settled bool) {
-	defer func() { _ = recover() }() // a worker meets the same panic, and reports it
+// isUpToDate reports whether an object has the correct status and is waiting for nothing.
+func (w *Writer) isUpToDate(ctx context.Context, k record.Key) (settled bool) {
+	defer func() { _ = recover() }() // A worker will hit the same panic and report it.
 	want, known := w.observe(k)
 	src := w.State.Source(k.Cluster)
 	if !known || src == nil {

@@ -10,28 +10,29 @@ import (
 type ActionCommand struct {
 	Time    int64  // Unix seconds
 	By      string // the user
-	Cluster string // "" = the action concerns no single member cluster
+	Cluster string // empty if the action concerns no single member cluster
 	Note    string // what was done, in words
 	Action  Action
 }
 
-// Action is what an entry of the history knows about an operator's action, besides its user and its note.
+// Action holds the details of an operator's action in a history entry. The user and the note are stored separately.
 type Action struct {
-	ID         string // random: it identifies a command that is proposed again
+	ID         string // random; identifies a command that is proposed twice
 	Operation  string // such as replicas/drain
 	Kind, Name string // the subject of the action, such as a Replica
 }
 
-// KindAction is in the key of an action's entry. No record has it, and a key with only a cluster marks a removal.
+// KindAction is the kind in the key of an action's history entry. No record has this kind. The key needs a kind because
+// a key with only a cluster marks the cluster's removal.
 const KindAction record.Kind = "action"
 
-// repeatWindow is the number of entries among which a repeated action is recognized.
-const repeatWindow = 1000
+// actionDedupWindow is the number of recent history entries that are searched for a duplicate of an action.
+const actionDedupWindow = 1000
 
-// act adds an action to the history, unless it is among the newest entries.
+// act adds an action to the history, unless a recent entry already has the action's ID.
 func (st *step) act(c *ActionCommand) error {
 	cursor := st.tx.Bucket(bucketHistory).Cursor()
-	left := repeatWindow
+	left := actionDedupWindow
 	for k, v := cursor.Last(); k != nil && left > 0; k, v = cursor.Prev() {
 		var p Past
 		if err := unframe(fmt.Sprintf("entry %x of the history", k), v, &p); err != nil {

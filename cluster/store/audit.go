@@ -15,23 +15,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// damage is ErrCorrupt without the advice for a running replica.
-type damage string
+// damageError describes corruption in the file. It matches ErrCorrupt, but its text omits the recovery advice for a
+// running replica.
+type damageError string
 
-func (d damage) Error() string      { return string(d) }
-func (damage) Is(target error) bool { return target == ErrCorrupt }
+func (d damageError) Error() string      { return string(d) }
+func (damageError) Is(target error) bool { return target == ErrCorrupt }
 
-// asDamage turns the errors of a damaged page into damage.
-func asDamage(err error) error {
+// asDamageError converts boltfile.ErrDamaged to a damageError, and returns other errors unchanged.
+func asDamageError(err error) error {
 	if errors.Is(err, boltfile.ErrDamaged) {
-		return damage(err.Error())
+		return damageError(err.Error())
 	}
 	return err
 }
 
-// confirmed returns the result of a check of the file at path. A read that fails is damage only if it fails again after
-// the volume has taken a write. Otherwise the whole volume may be away for a while, and those of the others with it.
-func confirmed(path string, check func() error) error {
+// checkRetryingEIO runs a check of the file at path. It reports an I/O error as damage only if the check fails again
+// after a test write to the volume has succeeded. Otherwise the whole volume may be temporarily unavailable, possibly
+// along with the volumes of the other replicas.
+func checkRetryingEIO(path string, check func() error) error {
 	err := check()
 	if !errors.Is(err, syscall.EIO) {
 		return err
@@ -41,12 +43,12 @@ func confirmed(path string, check func() error) error {
 		return err
 	}
 	if err = check(); errors.Is(err, syscall.EIO) {
-		return damage(err.Error())
+		return damageError(err.Error())
 	}
 	return err
 }
 
-// withAdvice adds the file and the remedy to the result of an audit.
+// withAdvice adds the file's path to an audit error, and recovery advice if the file is corrupt.
 func withAdvice(path string, err error) error {
 	switch {
 	case errors.Is(err, ErrCorrupt):
@@ -61,21 +63,21 @@ func withAdvice(path string, err error) error {
 func auditFile(f io.ReaderAt) error {
 	tree, err := boltfile.Read(f)
 	if err != nil {
-		return asDamage(err)
+		return asDamageError(err)
 	}
-	if tree.Tx <= 1 { // bbolt has only created the file
-		return asDamage(tree.Walk(func(string, uint64) boltfile.Visitor { return nil }))
+	if tree.Tx <= 1 { // bbolt has created the file, but nothing has been written to it.
+		return asDamageError(tree.Walk(func(string, uint64) boltfile.Visitor { return nil }))
 	}
-	tree.Parallel = true // Somebody waits for the result.
+	tree.Parallel = true // A caller is waiting for the result.
 	return audit(tree, allBuckets)
 }
 
-// audit checks the pages and values of the given buckets, and compares them with the inventory. It returns damage,
-// ErrNewer or an error of the system. It does not use bbolt, which must see no damaged page.
+// audit checks the pages and values of the given buckets, and compares them with the inventory. It returns a
+// damageError, ErrNewer or a system error. It does not use bbolt, because bbolt must never read a damaged page.
 func audit(tree boltfile.Tree, buckets [][]byte) error {
-	inv, err := auditMeta(tree) // first, because a newer layout would look like damage
+	inv, err := auditMeta(tree) // Check meta first, because a newer layout would look like damage.
 	if err != nil {
-		return asDamage(err)
+		return asDamageError(err)
 	}
 	var counts []*sums // one for each Visitor
 	var names []string
@@ -84,26 +86,26 @@ func audit(tree boltfile.Tree, buckets [][]byte) error {
 		if !includes(buckets, name) {
 			return nil
 		}
-		at, count := position([]byte(name)), new(sums)
+		at, count := bucketIndex([]byte(name)), new(sums)
 		counts = append(counts, count)
 		return func(k, v []byte) error {
 			count[at] += hashEntry(at, k, v)
 			if at != 0 && !intact(v) {
-				return damage(fmt.Sprintf("%q in bucket %q does not match its checksum", k, name))
+				return damageError(fmt.Sprintf("%q in bucket %q does not match its checksum", k, name))
 			}
 			return nil
 		}
 	})
-	if err := cmp.Or(err, auditNames(names, inv != nil)); err != nil || inv == nil {
-		return asDamage(err)
+	if err := cmp.Or(err, auditBucketNames(names, inv != nil)); err != nil || inv == nil {
+		return asDamageError(err)
 	}
 	for _, name := range buckets {
-		at, found := position(name), uint64(0)
+		at, found := bucketIndex(name), uint64(0)
 		for _, count := range counts {
 			found += count[at]
 		}
 		if at >= len(inv.Sums) || found != inv.Sums[at] {
-			return damage(fmt.Sprintf("bucket %q does not hold what was written to it", name))
+			return damageError(fmt.Sprintf("bucket %q does not hold what was written to it", name))
 		}
 	}
 	return nil
@@ -113,24 +115,24 @@ func includes(buckets [][]byte, name string) bool {
 	return slices.ContainsFunc(buckets, func(b []byte) bool { return string(b) == name })
 }
 
-// auditNames checks which buckets exist. A file without a binding inventory may lack those that the first release did
-// not have.
-func auditNames(names []string, all bool) error {
+// auditBucketNames checks that exactly the expected buckets exist. Unless all is set, the buckets that were added after
+// the first release may be missing. That is allowed in a file without a current inventory.
+func auditBucketNames(names []string, all bool) error {
 	for _, name := range names {
 		if !includes(allBuckets, name) {
-			return damage(fmt.Sprintf("the store has an unknown bucket %q", name))
+			return damageError(fmt.Sprintf("the store has an unknown bucket %q", name))
 		}
 	}
 	for _, b := range allBuckets {
 		later := bytes.Equal(b, bucketMembers) || bytes.Equal(b, bucketHistory)
 		if !slices.Contains(names, string(b)) && (all || !later) {
-			return damage(fmt.Sprintf("the store has no bucket %q", b))
+			return damageError(fmt.Sprintf("the store has no bucket %q", b))
 		}
 	}
 	return nil
 }
 
-// auditMeta checks the bucket meta, and returns the inventory if it is binding.
+// auditMeta checks the meta bucket. It returns the inventory if that is current, and nil otherwise.
 func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	values, sequence, err := metaOf(tree)
 	if err != nil {
@@ -138,7 +140,7 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	}
 	level, stored := values[string(metaFormat)], values[string(metaInventory)]
 	if len(level) != 1 {
-		return nil, damage("the file is not a store of Fleetgate, or has lost its format level")
+		return nil, damageError("the file is not a store of Fleetgate, or has lost its format level")
 	}
 	var inv inventory
 	if stored != nil || sequence != 0 {
@@ -149,12 +151,12 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	binding := inv.Tx == tree.Tx
 	switch {
 	case inv.Tx != sequence:
-		return nil, damage("the inventory is that of another transaction")
+		return nil, damageError("the inventory is that of another transaction")
 	case level[0] <= format.Newest:
-	case stored == nil || binding && inv.Level != int(level[0]): // every newer release writes an inventory
-		return nil, damage(fmt.Sprintf("the format level has become %d", level[0]))
+	case stored == nil || binding && inv.Level != int(level[0]): // Every newer release writes an inventory.
+		return nil, damageError(fmt.Sprintf("the format level has become %d", level[0]))
 	default:
-		return nil, newerLevel(level)
+		return nil, newerLevelError(level)
 	}
 	if !binding {
 		return nil, auditMetaKeys(values)
@@ -162,27 +164,27 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	return &inv, nil
 }
 
-// auditMetaKeys checks the bucket meta of a file without a binding inventory. With one, the sum covers these values,
-// and also those that a later release has added.
+// auditMetaKeys checks the meta bucket of a file that has no current inventory. In other files, the inventory's sum
+// covers the meta values, including any that a later release has added.
 func auditMetaKeys(values map[string][]byte) error {
 	for k, v := range values {
 		switch k {
 		case string(metaFormat), string(metaInventory), string(metaConfig):
 		case string(metaState):
 			if !intact(v) {
-				return damage("the applied index does not match its checksum")
+				return damageError("the applied index does not match its checksum")
 			}
 		default:
-			return damage(fmt.Sprintf("bucket %q has an unknown key %q", bucketMeta, k))
+			return damageError(fmt.Sprintf("bucket %q has an unknown key %q", bucketMeta, k))
 		}
 	}
 	return nil
 }
 
-// metaOf returns the values and the sequence of the bucket meta.
+// metaOf returns the values and the sequence number of the meta bucket.
 func metaOf(tree boltfile.Tree) (values map[string][]byte, sequence uint64, err error) {
 	values = map[string][]byte{}
-	tree.Parallel = false // The Visitors of several parts would share the map.
+	tree.Parallel = false // Parallel Visitors would race on the map.
 	err = tree.Walk(func(name string, n uint64) boltfile.Visitor {
 		if name != string(bucketMeta) {
 			return nil

@@ -23,10 +23,11 @@ func (m *memory) drains() (out []record.Drain) {
 	return out
 }
 
-// announceDrains adds the drains to the step's event, after one of them has changed.
+// announceDrains adds all drains to the step's event. It is called after a drain has changed.
 func (st *step) announceDrains() { st.event.DrainsMoved, st.event.Drains = true, st.m.drains() }
 
-// copyDrains replaces the drains of a copy, whose clusters hold nothing else.
+// copyDrains replaces the drains in an edge replica's copy of the store. In a copy, a cluster's entry holds only its
+// drain.
 func (st *step) copyDrains(drains []record.Drain) error {
 	old := st.m.drains()
 	if slices.Equal(old, drains) {

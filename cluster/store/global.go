@@ -7,11 +7,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// GlobalCommand writes the rollout of a global policy, which belongs to no shard. It is rejected unless that record was
-// last modified at the index Expect; 0 = it must not exist.
+// GlobalCommand writes the rollout record of a global policy. The record belongs to no shard. The command is rejected
+// unless the record was last modified at index Expect. An Expect of 0 means that the record must not exist.
 type GlobalCommand struct {
 	Name    string
-	Payload []byte // nil = delete it
+	Payload []byte // nil deletes the record
 	Expect  uint64
 }
 
@@ -28,7 +28,7 @@ func (st *step) global(c *GlobalCommand) (Result, error) {
 	return Result{}, st.setUnsharded(k, c.Payload)
 }
 
-// relabel copies changed labels of a member cluster into a record, so that they reach assembly in the order of the log.
+// relabel copies a member cluster's changed labels into a record, so that the assembler sees them in log order.
 func (st *step) relabel(old, next Cluster) error {
 	if maps.Equal(old.Labels, next.Labels) {
 		return nil

@@ -17,23 +17,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// initialMap is the initial size of the memory map. It uses address space, not memory. While the file fits, it can grow
-// without waiting for readers to finish.
-const initialMap = 1 << 30
+// initialMmapSize is the initial size of the memory map. It uses address space, not memory. As long as the file fits in
+// the map, the file can grow without waiting for readers to finish.
+const initialMmapSize = 1 << 30
 
-// handle is an open file with its readers. It is closed after the last of them, so that a restore blocks no reader.
-// (bbolt's own Close waits for readers, and blocks new ones meanwhile.)
+// handle is an open store file and a count of its readers. It is closed only after the last reader finishes, so that a
+// restore blocks no reader. (bbolt's own Close waits for readers, and blocks new readers in the meantime.)
 type handle struct {
-	db        *bolt.DB
-	file      *os.File // the file of db; db closes it
-	pageSize  uint64
-	committed atomic.Uint64 // the newest transaction that this process knows of
-	readers   sync.WaitGroup
+	db            *bolt.DB
+	file          *os.File // the file of db; db closes it
+	pageSize      uint64
+	lastCommitted atomic.Uint64 // ID of the newest transaction that this process has seen
+	readers       sync.WaitGroup
 }
 
-// openFile audits a file and opens it, or creates it.
+// openFile audits and opens a store file. It creates the file if it does not exist.
 func openFile(path string) (*handle, error) {
-	if err := confirmed(path, func() error { return auditPath(path) }); err != nil {
+	if err := checkRetryingEIO(path, func() error { return auditPath(path) }); err != nil {
 		return nil, withAdvice(path, err)
 	}
 	h := &handle{}
@@ -43,7 +43,7 @@ func openFile(path string) (*handle, error) {
 	}
 	var err error
 	h.db, err = bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, NoFreelistSync: true,
-		FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMap, OpenFile: open})
+		FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMmapSize, OpenFile: open})
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, fmt.Errorf("%s: %w", path, errLocked)
 	}
@@ -60,17 +60,17 @@ func openFile(path string) (*handle, error) {
 func auditPath(path string) error {
 	info, err := os.Stat(path)
 	if err != nil || info.Size() == 0 {
-		return nil // the file does not exist yet, or opening it returns the error
+		return nil // Either the file does not exist yet, or opening it will report the error.
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	return whileLocked(f, func() error { return withMap(f, info.Size(), auditFile) })
+	return whileLocked(f, func() error { return withMmap(f, info.Size(), auditFile) })
 }
 
-// createBuckets creates the buckets that a new or older file lacks. It writes nothing to other files.
+// createBuckets creates the buckets that are missing from a new or older file. It writes nothing if none is missing.
 func createBuckets(db *bolt.DB) error {
 	var missing [][]byte
 	err := db.View(func(tx *bolt.Tx) error {
@@ -99,31 +99,32 @@ func createBuckets(db *bolt.DB) error {
 
 // view runs a read transaction.
 func (h *handle) view(f func(*bolt.Tx) error) error {
-	committed := h.committed.Load()
-	return h.db.View(func(tx *bolt.Tx) error { return h.guard(tx, committed, f) })
+	committed := h.lastCommitted.Load()
+	return h.db.View(func(tx *bolt.Tx) error { return h.runGuarded(tx, committed, f) })
 }
 
-// update runs a transaction in which f changes the file and m alike, and ends it with the inventory.
+// update runs f in a write transaction, and then writes the inventory. f must apply its changes to both the file and m.
 func (h *handle) update(m *memory, f func(*bolt.Tx) error) error {
 	var id uint64
 	err := h.db.Update(func(tx *bolt.Tx) error {
-		id = idOf(tx)
-		return h.guard(tx, h.committed.Load(), func(tx *bolt.Tx) error {
+		id = txID(tx)
+		return h.runGuarded(tx, h.lastCommitted.Load(), func(tx *bolt.Tx) error {
 			if err := f(tx); err != nil {
 				return err
 			}
-			return m.sums.stamp(tx, m.level)
+			return m.sums.writeInventory(tx, m.level)
 		})
 	})
 	if err == nil {
-		h.committed.Store(id)
+		h.lastCommitted.Store(id)
 	}
 	return err
 }
 
-// guard runs f, and turns bbolt's reactions to damage into errors. On a damaged meta page, bbolt goes back to before
-// the transaction committed. On other pages it panics, but so does a bug, which no other copy of the state would cure.
-func (h *handle) guard(tx *bolt.Tx, committed uint64, f func(*bolt.Tx) error) (err error) {
+// runGuarded runs f, and returns ErrCorrupt if bbolt meets a damaged page. After a damaged meta page, bbolt silently
+// falls back to a transaction older than committed. On other damaged pages it panics. A bug also panics, and replacing
+// the store would not fix a bug, so runGuarded panics again unless an audit finds damage.
+func (h *handle) runGuarded(tx *bolt.Tx, committed uint64, f func(*bolt.Tx) error) (err error) {
 	tree := h.treeOf(tx)
 	if tree.Tx < committed {
 		return corrupt(h.file.Name() + ": the last transaction is lost")
@@ -139,11 +140,11 @@ func (h *handle) guard(tx *bolt.Tx, committed uint64, f func(*bolt.Tx) error) (e
 	return f(tx)
 }
 
-// treeOf returns the state of the file that a transaction began with. Its pages stay as they are until the transaction
-// ends.
+// treeOf returns the state of the file at the start of a transaction. The tree's pages do not change until the
+// transaction ends.
 func (h *handle) treeOf(tx *bolt.Tx) boltfile.Tree {
 	size := h.pageSize
-	t := boltfile.Tree{File: h.file, PageSize: size, Tx: idOf(tx), Root: uint64(tx.Cursor().Bucket().Root()),
+	t := boltfile.Tree{File: h.file, PageSize: size, Tx: txID(tx), Root: uint64(tx.Cursor().Bucket().Root()),
 		Pages: uint64(tx.Size()) / size} //nolint:gosec // it is positive
 	if tx.Writable() {
 		t.Tx--
@@ -153,20 +154,21 @@ func (h *handle) treeOf(tx *bolt.Tx) boltfile.Tree {
 
 // verify audits the file as a transaction sees it.
 func (h *handle) verify(tx *bolt.Tx) error {
-	path := filepath.Join(filepath.Dir(h.file.Name()), FileName) // a received snapshot has been renamed
-	return withAdvice(path, confirmed(path, func() error { return audit(h.treeOf(tx), allBuckets) }))
+	path := filepath.Join(filepath.Dir(h.file.Name()), FileName) // A received snapshot was renamed after opening.
+	return withAdvice(path, checkRetryingEIO(path, func() error { return audit(h.treeOf(tx), allBuckets) }))
 }
 
-// load rebuilds the memory by one scan. A file of an earlier release gets its inventory.
+// load rebuilds the in-memory state with one scan of the file. If an earlier release wrote the file, load adds an
+// inventory.
 func (h *handle) load(opts Options) (*memory, error) {
 	m, stamped := newMemory(), false
 	err := h.view(func(tx *bolt.Tx) error {
-		h.committed.Store(idOf(tx))
+		h.lastCommitted.Store(txID(tx))
 		stamped = hasInventory(tx)
 		return m.read(tx, opts)
 	})
 	if err == nil && !stamped {
-		// A full disk must not prevent the start, and the next transaction writes the inventory as well.
+		// Ignore the error: a full disk must not prevent startup, and the next transaction also writes the inventory.
 		_ = h.update(m, func(*bolt.Tx) error { return nil })
 	}
 	return m, err

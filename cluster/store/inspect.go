@@ -16,17 +16,17 @@ const FileName = "store.db"
 
 // Summary describes the content of a store.
 type Summary struct {
-	Group     string // "" = the store belongs to no group yet
-	Level     int    // see package format
+	Group     string // empty if the store belongs to no group yet
+	Level     int    // the format level; see package format
 	Index     uint64 // index of the last applied entry
 	Records   int
-	History   int // number of entries
+	History   int // number of history entries
 	Rollbacks int
 	Clusters  []Cluster // sorted by name
 }
 
-// Inspect reads and decodes every value of a store's file, and never writes to it. It may return ErrInUse, ErrNewer or
-// ErrCorrupt. The file need not have a name any more.
+// Inspect reads and decodes every value in a store file, and never writes to the file. It may return ErrInUse, ErrNewer
+// or ErrCorrupt. It also works on a file that has been unlinked.
 func Inspect(f *os.File) (s Summary, err error) {
 	err = whileLocked(f, func() error {
 		if err := auditFile(f); err != nil {
@@ -39,7 +39,8 @@ func Inspect(f *os.File) (s Summary, err error) {
 
 var errLocked = fmt.Errorf("%w; stop that process first, or choose another --data-dir", ErrInUse)
 
-// whileLocked calls read while no process has the file open for writing. Like bbolt, it waits up to a second for that.
+// whileLocked calls read under a shared lock, so that no process has the file open for writing. Like bbolt, it waits up
+// to a second for the lock.
 func whileLocked(f *os.File, read func() error) error {
 	const tries = 20
 	for try := 0; ; try++ {
@@ -59,7 +60,7 @@ func whileLocked(f *os.File, read func() error) error {
 
 // viewFile runs a read transaction on an open file that has passed auditFile.
 func viewFile(f *os.File, read func(*bolt.Tx) error) error {
-	duplicate := func(string, int, os.FileMode) (*os.File, error) { // bbolt closes its file
+	duplicate := func(string, int, os.FileMode) (*os.File, error) { // bbolt closes the file that it is given.
 		fd, err := syscall.Dup(int(f.Fd()))
 		return os.NewFile(uintptr(fd), f.Name()), err
 	}
@@ -86,14 +87,14 @@ func (s *Summary) read(tx *bolt.Tx) error {
 func (s *Summary) readMeta(tx *bolt.Tx) (err error) {
 	b := tx.Bucket(bucketMeta)
 	if b == nil || b.Get(metaFormat) == nil {
-		return damage("the file is not a store of Fleetgate")
+		return damageError("the file is not a store of Fleetgate")
 	}
 	if s.Level, err = readLevel(tx); err != nil {
 		return err
 	}
 	meta, err := readMeta(tx)
 	if errors.Is(err, ErrCorrupt) {
-		return damage("the applied index does not match its checksum")
+		return damageError("the applied index does not match its checksum")
 	}
 	s.Group, s.Index = meta.ClusterID, meta.Applied
 	return err
@@ -103,7 +104,7 @@ func (s *Summary) readBucket(name []byte, b *bolt.Bucket) error {
 	return b.ForEach(func(k, v []byte) error {
 		err := s.readValue(name, k, v)
 		if errors.Is(err, ErrCorrupt) {
-			return damage(fmt.Sprintf("%q in bucket %q does not match its checksum or its key", k, name))
+			return damageError(fmt.Sprintf("%q in bucket %q does not match its checksum or its key", k, name))
 		}
 		return err
 	})

@@ -10,43 +10,43 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// The checksum of a value says nothing about which values exist. So every transaction also writes an inventory, which
-// sums up the keys and values of each bucket.
+// A value's checksum cannot reveal that a value is missing. So every transaction also writes an inventory, which holds
+// a sum over the keys and values of each bucket.
 //
-// Earlier releases ignore the inventory, and leave it behind when they write. It therefore names its transaction, and
-// is binding only while that is the file's newest. The sequence of the bucket meta repeats that number on another
-// page, so that no single fault makes a binding inventory look absent or left behind.
+// Earlier releases ignore the inventory, so their writes leave it stale. The inventory therefore records its
+// transaction ID, and is current only while that transaction is the file's newest. The meta bucket's sequence number
+// repeats the ID on another page, so that no single fault can make a current inventory look absent or stale.
 
 var metaInventory = []byte("checksums")
 
-// inventory is the value of metaInventory. Readers ignore unknown fields.
+// inventory is the value stored under the key metaInventory. Readers ignore unknown fields.
 type inventory struct {
 	Tx    uint64
-	Level int // tells a store of a newer release from one whose level is damaged
+	Level int // distinguishes a store of a newer release from a store with a damaged format level
 	Sums  []uint64
 }
 
 // allBuckets lists the buckets in the order of their sums.
 var allBuckets = append([][]byte{bucketMeta}, dataBuckets...)
 
-// sums holds, for each of allBuckets, the sum of the hashes of its entries. A change costs one subtraction and one
-// addition.
+// sums holds, for each bucket in allBuckets, the sum of the hashes of its entries. Changing an entry costs one
+// subtraction and one addition.
 type sums [11]uint64
 
-// position returns the index of a bucket in allBuckets, -1 if there is no such bucket.
-func position(bucket []byte) int {
+// bucketIndex returns the index of a bucket in allBuckets, or -1 if the bucket is unknown.
+func bucketIndex(bucket []byte) int {
 	return slices.IndexFunc(allBuckets, func(b []byte) bool { return bytes.Equal(b, bucket) })
 }
 
-// hashEntry returns the FNV-1a hash of a key and the checksum of its value, or 0 for an entry that the sums leave out.
-// It must never change.
+// hashEntry returns the FNV-1a hash of a key and its value's checksum, or 0 for an entry that the sums exclude. The
+// sums are stored, so this function must never change.
 func hashEntry(bucket int, key, value []byte) uint64 {
 	if value == nil || bucket == 0 && bytes.Equal(key, metaInventory) {
 		return 0
 	}
 	var sum [4]byte
 	copy(sum[:], value)
-	if bucket == 0 { // not all values of meta begin with their checksum
+	if bucket == 0 { // Not all values in the meta bucket begin with a checksum.
 		binary.BigEndian.PutUint32(sum[:], crc32.Checksum(value, crcPoly))
 	}
 	h := uint64(14695981039346656037)
@@ -58,9 +58,10 @@ func hashEntry(bucket int, key, value []byte) uint64 {
 	return h
 }
 
-// put writes a value, or deletes it if it is nil. All changes of a store that is in use go through it.
+// put writes a value and updates the bucket's sum. A nil value deletes the key. All writes to an open store go through
+// put.
 func (s *sums) put(tx *bolt.Tx, bucket, key, value []byte) error {
-	b, at := tx.Bucket(bucket), position(bucket)
+	b, at := tx.Bucket(bucket), bucketIndex(bucket)
 	s[at] += hashEntry(at, key, value) - hashEntry(at, key, b.Get(key))
 	if value == nil {
 		return b.Delete(key)
@@ -68,8 +69,8 @@ func (s *sums) put(tx *bolt.Tx, bucket, key, value []byte) error {
 	return b.Put(key, value)
 }
 
-// count computes the sums from the file.
-func (s *sums) count(tx *bolt.Tx) {
+// recompute computes the sums by scanning the file.
+func (s *sums) recompute(tx *bolt.Tx) {
 	*s = sums{}
 	for at, name := range allBuckets {
 		c := tx.Bucket(name).Cursor()
@@ -79,10 +80,10 @@ func (s *sums) count(tx *bolt.Tx) {
 	}
 }
 
-// read takes the sums from the inventory if that is binding, and counts otherwise.
+// read loads the sums from the inventory if it is current, and recomputes them otherwise.
 func (s *sums) read(tx *bolt.Tx) error {
 	if !hasInventory(tx) {
-		s.count(tx)
+		s.recompute(tx)
 		return nil
 	}
 	inv, err := decodeInventory(tx.Bucket(bucketMeta).Get(metaInventory))
@@ -93,35 +94,36 @@ func (s *sums) read(tx *bolt.Tx) error {
 	return nil
 }
 
-// stamp writes the inventory. It is the last change of a transaction.
-func (s *sums) stamp(tx *bolt.Tx, level int) error {
-	b, err := frame(inventory{Tx: idOf(tx), Level: level, Sums: s[:]})
+// writeInventory writes the inventory. It must be the last change in a transaction.
+func (s *sums) writeInventory(tx *bolt.Tx, level int) error {
+	b, err := frame(inventory{Tx: txID(tx), Level: level, Sums: s[:]})
 	if err != nil {
 		return err
 	}
 	meta := tx.Bucket(bucketMeta)
-	if err := meta.SetSequence(idOf(tx)); err != nil {
+	if err := meta.SetSequence(txID(tx)); err != nil {
 		return err
 	}
 	return meta.Put(metaInventory, b)
 }
 
-// contents returns a short hash of the replicated data and their level. It leaves out meta, which holds local values.
+// contents returns a short hash of the replicated data and the format level. It excludes the meta bucket, which holds
+// values local to the replica.
 func (s *sums) contents(level int) string { return contentHash(fmt.Append(nil, level, s[1:])) }
 
-// hasInventory reports whether the file has a binding inventory.
-func hasInventory(tx *bolt.Tx) bool { return tx.Bucket(bucketMeta).Sequence() == idOf(tx) }
+// hasInventory reports whether the file has a current inventory.
+func hasInventory(tx *bolt.Tx) bool { return tx.Bucket(bucketMeta).Sequence() == txID(tx) }
 
-func idOf(tx *bolt.Tx) uint64 { return uint64(tx.ID()) } //nolint:gosec // it is positive
+func txID(tx *bolt.Tx) uint64 { return uint64(tx.ID()) } //nolint:gosec // it is positive
 
 func decodeInventory(b []byte) (inv inventory, err error) {
 	if !intact(b) || lenient.Unmarshal(b[4:], &inv) != nil {
-		return inv, damage("the inventory is missing, or does not match its checksum")
+		return inv, damageError("the inventory is missing, or does not match its checksum")
 	}
 	return inv, nil
 }
 
-// rewriteFile runs a transaction on a file that is not in use, and takes a new inventory after it.
+// rewriteFile runs a write transaction on a file that is not in use, and then recomputes the inventory.
 func rewriteFile(db *bolt.DB, change func(*bolt.Tx) error) error {
 	return db.Update(func(tx *bolt.Tx) error {
 		if err := change(tx); err != nil {
@@ -132,13 +134,13 @@ func rewriteFile(db *bolt.DB, change func(*bolt.Tx) error) error {
 			return err
 		}
 		var s sums
-		s.count(tx)
-		return s.stamp(tx, level)
+		s.recompute(tx)
+		return s.writeInventory(tx, level)
 	})
 }
 
-// ContentsAt is like HashAt, but its hash covers the values that the store holds rather than the changes that led to
-// them. It differs between replicas if one has lost a value before it had an inventory.
+// ContentsAt is like HashAt, but hashes the values in the store rather than the changes that produced them. The hash
+// differs between replicas if a replica lost a value before it had an inventory.
 func (s *Store) ContentsAt(index uint64) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -203,7 +203,7 @@ func TestDamageIsFoundWithoutAnInventory(t *testing.T) {
 func TestLevelThatTheInventoryConfirmsIsNewer(t *testing.T) {
 	s := withRoutes(t, 1)
 	dir := asEarlierRelease(t, s, func(tx *bolt.Tx) error {
-		return errors.Join(s.mem.sums.put(tx, bucketMeta, metaFormat, []byte{17}), s.mem.sums.stamp(tx, 17))
+		return errors.Join(s.mem.sums.put(tx, bucketMeta, metaFormat, []byte{17}), s.mem.sums.writeInventory(tx, 17))
 	})
 	if _, err := Open(dir, Options{}); !errors.Is(err, ErrNewer) {
 		t.Errorf("got %v", err)
@@ -270,10 +270,10 @@ func TestFailedReadIsDamageOnlyOnAWorkingVolume(t *testing.T) {
 		"the volume is back":   {working, 1, nil},
 		"a sector is not back": {working, 2, ErrCorrupt},
 	} {
-		err := confirmed(c.path, func() error {
+		err := checkRetryingEIO(c.path, func() error {
 			c.failures--
 			if c.failures >= 0 {
-				return asDamage(syscall.EIO)
+				return asDamageError(syscall.EIO)
 			}
 			return nil
 		})

@@ -25,8 +25,8 @@ func (s *Store) Level() int {
 	return s.mem.level
 }
 
-// CheckLevel returns ErrLevel if a group at the given level must not write the command. The commands that set the level
-// are exempt: their proposer makes sure that all replicas can read them.
+// CheckLevel returns ErrLevel if a group at the given format level must not write the command. Commands that set the
+// level are exempt, because their proposer ensures that all replicas can read them.
 func (c Command) CheckLevel(level int) error {
 	if c.Level != nil || c.Bootstrap != nil || level >= format.Newest {
 		return nil
@@ -35,7 +35,7 @@ func (c Command) CheckLevel(level int) error {
 	if c.Put != nil {
 		for _, op := range c.Put.Ops {
 			if op.Key.Kind == record.KindEarlier {
-				needs = max(needs, earlierNeeds(op.Key))
+				needs = max(needs, levelForEarlierOp(op.Key))
 			} else if op.Content != nil {
 				needs = max(needs, record.Needs(op.Key.Kind, op.Content.Payload))
 			}
@@ -47,8 +47,8 @@ func (c Command) CheckLevel(level int) error {
 	return nil
 }
 
-// earlierNeeds returns the format level from which an operation of the kind record.KindEarlier has its effect.
-func earlierNeeds(k Key) int {
+// levelForEarlierOp returns the lowest format level at which an operation of kind record.KindEarlier takes effect.
+func levelForEarlierOp(k Key) int {
 	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
 		return format.EarlierListeners
 	}
@@ -64,7 +64,8 @@ func (r *Record) Needs() int {
 	return needs
 }
 
-// raise raises the level. The file states it as its format, by which every release recognizes a store that is too new.
+// raise raises the format level. The level is stored under the file's format key, which every release checks to
+// recognize a store that is too new.
 func (st *step) raise(level int) error {
 	if level <= st.m.level {
 		return nil
@@ -78,7 +79,7 @@ func (st *step) raise(level int) error {
 	return st.m.sums.put(st.tx, bucketMeta, metaFormat, []byte{byte(level)})
 }
 
-// readLevel returns the level of a file, or ErrNewer.
+// readLevel returns the format level of a file, or ErrNewer if this build does not support it.
 func readLevel(tx *bolt.Tx) (int, error) {
 	var v []byte
 	if meta := tx.Bucket(bucketMeta); meta != nil {
@@ -88,12 +89,12 @@ func readLevel(tx *bolt.Tx) (int, error) {
 	case v == nil:
 		return format.Oldest, nil
 	case len(v) != 1 || v[0] > format.Newest:
-		return 0, newerLevel(v)
+		return 0, newerLevelError(v)
 	}
 	return format.Reported(int(v[0])), nil
 }
 
-func newerLevel(level []byte) error {
+func newerLevelError(level []byte) error {
 	return newer(fmt.Sprintf("it has format level %v, this build supports up to %d", level, format.Newest))
 }
 

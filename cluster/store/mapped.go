@@ -7,32 +7,33 @@ import (
 	"syscall"
 )
 
-// mapped reads a file through a memory map. The audit at a start reads every page, and a system call for each would take
-// most of its time.
-type mapped struct {
+// mmapReader reads a file through a memory map. The audit at startup reads every page, and would otherwise spend most
+// of its time in system calls.
+type mmapReader struct {
 	file *os.File
 	data []byte
 }
 
-// withMap calls read with a reader of a file that is not being written.
-func withMap(f *os.File, size int64, read func(io.ReaderAt) error) error {
+// withMmap calls read with a memory-mapped reader for f, or with f itself if mapping fails. The file must not be
+// written in the meantime.
+func withMmap(f *os.File, size int64, read func(io.ReaderAt) error) error {
 	data, err := syscall.Mmap(int(f.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED)
 	if err != nil {
 		return read(f)
 	}
 	defer func() { _ = syscall.Munmap(data) }()
-	return read(mapped{f, data})
+	return read(mmapReader{f, data})
 }
 
-// ReadAt implements io.ReaderAt. What the map cannot deliver is read from the file, which tells the reason.
-func (m mapped) ReadAt(b []byte, at int64) (int, error) {
-	if m.copy(b, at) {
+// ReadAt implements io.ReaderAt. If reading the map fails, ReadAt reads the file instead, to get a meaningful error.
+func (m mmapReader) ReadAt(b []byte, at int64) (int, error) {
+	if m.tryCopy(b, at) {
 		return len(b), nil
 	}
 	return m.file.ReadAt(b, at)
 }
 
-func (m mapped) copy(b []byte, at int64) (ok bool) {
+func (m mmapReader) tryCopy(b []byte, at int64) (ok bool) {
 	if at < 0 || at > int64(len(m.data)) {
 		return false
 	}

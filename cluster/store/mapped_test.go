@@ -19,7 +19,7 @@ func TestFaultOfAMappedFileIsAnError(t *testing.T) {
 	if err := f.Truncate(size); err != nil {
 		t.Fatal(err)
 	}
-	err = withMap(f, size, func(r io.ReaderAt) error {
+	err = withMmap(f, size, func(r io.ReaderAt) error {
 		if _, err := r.ReadAt(make([]byte, 8), size-8); err != nil {
 			t.Errorf("the last bytes: %v", err)
 		}

@@ -11,30 +11,32 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// restoredOrigin is put before the Origin of a cluster in a backup. The object or file that declared the cluster may
-// have been lost with the installation, and its absence must not remove the cluster.
-const restoredOrigin = "the backup of "
+// restoredOriginPrefix is prepended to the Origin of a cluster that is restored from a backup. The object or file that
+// declared the cluster may have been lost with the installation, and its absence must not remove the cluster.
+const restoredOriginPrefix = "the backup of "
 
-// Reclaims reports whether a registration by origin ("" = by a person) takes over a cluster that came from a backup.
+// Reclaims reports whether a registration from origin may take over a cluster that was restored from a backup. An empty
+// origin means a manual registration.
 func (c Cluster) Reclaims(origin string) bool {
-	was, restored := strings.CutPrefix(c.Origin, restoredOrigin)
+	was, restored := strings.CutPrefix(c.Origin, restoredOriginPrefix)
 	return restored && (origin == was || origin == "")
 }
 
 // MarkOutdated prepares the store in dir, which comes from a backup, for a group whose proxies have newer
 // configuration. No process may have the store open.
 //
-// No cluster is complete any more (Shard.Complete), so proxies keep their listeners, routes and clusters until their
-// member cluster has been read again. Endpoints and secrets are served even before that, so their records are deleted,
-// with those of the backends that would be served without endpoints. The first sweep compiles them again. The
-// states of provisioned fleets are deleted too: their pods and addresses are unknown until the leader has seen them.
+// It clears Shard.Complete everywhere, so proxies keep their listeners, routes and clusters until their member cluster
+// has been read again. Endpoints and secrets are served even before then, so it deletes their records. It also deletes
+// the backend records, which would be served without endpoints. The first sweep recompiles all deleted records.
+// Finally, it deletes the states of provisioned fleets, whose pods and addresses are unknown until the leader has seen
+// them.
 func MarkOutdated(dir string) error {
 	h, err := openFile(filepath.Join(dir, FileName))
 	if err != nil {
 		return err
 	}
 	err = rewriteFile(h.db, func(tx *bolt.Tx) error {
-		return errors.Join(releaseShards(tx), dropPerishable(tx), detachClusters(tx),
+		return errors.Join(releaseShards(tx), dropVolatileRecords(tx), detachClusters(tx),
 			changeAll(tx, bucketFleets, func(f *Fleet) bool { return !f.Provisioned }))
 	})
 	if err := errors.Join(err, h.db.Close()); err != nil {
@@ -43,7 +45,7 @@ func MarkOutdated(dir string) error {
 	return nil
 }
 
-// releaseShards leaves every shard without an owner, and not swept.
+// releaseShards clears the owner of every shard, and marks the shard as not swept.
 func releaseShards(tx *bolt.Tx) error {
 	return changeAll(tx, bucketShards, func(r *Shard) bool {
 		r.Owner, r.Next, r.Placed, r.Swept, r.Complete = "", "", "", false, false
@@ -51,13 +53,13 @@ func releaseShards(tx *bolt.Tx) error {
 	})
 }
 
-// detachClusters makes the registered clusters independent of their declarations. It forgets the identities of the
-// clusters in the replicas' configuration, because the new installation may run in another home cluster. Their
-// drains and labels stay.
+// detachClusters detaches the registered clusters from the objects or files that declared them. For clusters from the
+// replicas' configuration, it forgets the identities, because the new installation may run in another home cluster.
+// Drains and labels are kept.
 func detachClusters(tx *bolt.Tx) error {
 	return changeAll(tx, bucketMembers, func(c *Cluster) bool {
 		if c.Origin != "" {
-			c.Origin = restoredOrigin + strings.TrimPrefix(c.Origin, restoredOrigin)
+			c.Origin = restoredOriginPrefix + strings.TrimPrefix(c.Origin, restoredOriginPrefix)
 		}
 		if !c.Registered() {
 			*c = Cluster{Name: c.Name, Modified: c.Modified, Drained: c.Drained, DrainedSince: c.DrainedSince,
@@ -67,7 +69,8 @@ func detachClusters(tx *bolt.Tx) error {
 	})
 }
 
-// changeAll passes each value of a small bucket to change, and then writes it, or deletes it unless keep is true.
+// changeAll calls change for each value in a small bucket. It writes the value back if change returns true, and deletes
+// it otherwise.
 func changeAll[T any](tx *bolt.Tx, bucket []byte, change func(*T) (keep bool)) error {
 	values := map[string]*T{}
 	if err := each(tx, bucket, nil, func(k []byte, v *T) { values[string(k)] = v }); err != nil {
@@ -88,8 +91,8 @@ func changeAll[T any](tx *bolt.Tx, bucket []byte, change func(*T) (keep bool)) e
 	return nil
 }
 
-// dropPerishable deletes the records of endpoints, backends and secrets.
-func dropPerishable(tx *bolt.Tx) error {
+// dropVolatileRecords deletes the records of endpoints, backends and secrets.
+func dropVolatileRecords(tx *bolt.Tx) error {
 	var keys []Key
 	if err := scan(tx, func(r *Record) error {
 		if k := r.Key.Kind; k == record.KindEndpoints || k == record.KindBackend || k == record.KindSecret {

@@ -11,31 +11,31 @@ import (
 )
 
 // The keys of records and pins begin with their member cluster, and a record refers only to records of its own cluster.
-// So the part of the store that belongs to one cluster can be checked, decoded and indexed without the others.
+// So each cluster's part of the store can be checked, decoded and indexed independently.
 
-// partBuckets lists the buckets that are divided by cluster.
-var partBuckets = [][]byte{bucketRecords, bucketEndpoints, bucketPins}
+// perClusterBuckets lists the buckets whose keys begin with a member cluster.
+var perClusterBuckets = [][]byte{bucketRecords, bucketEndpoints, bucketPins}
 
-// partSum is the share of one cluster in the inventory. It is counted when the file is opened and has passed its audit,
-// and follows every write from then on.
+// partSum is one cluster's share of the inventory sums. It is computed once the opened file has passed its audit, and
+// every later write updates it.
 type partSum struct {
-	now    uint64
-	since  uint64 // the transaction that changed it last, which readers may not see yet
-	before uint64 // the sum before that transaction
+	now         uint64
+	changedInTx uint64 // the last transaction that changed the sum; readers may not see it yet
+	previous    uint64 // the sum before that transaction
 }
 
-// at returns the sum that a transaction sees, unless two later ones have changed it.
-func (p partSum) at(tx *bolt.Tx) uint64 {
-	if idOf(tx) < p.since {
-		return p.before
+// visibleTo returns the sum as tx sees it. The result is wrong if two or more later transactions have changed the sum.
+func (p partSum) visibleTo(tx *bolt.Tx) uint64 {
+	if txID(tx) < p.changedInTx {
+		return p.previous
 	}
 	return p.now
 }
 
 // countParts computes the sums of all clusters from the file. It decodes no value.
 func (m *memory) countParts(tx *bolt.Tx) {
-	for _, name := range partBuckets {
-		at, cursor := position(name), tx.Bucket(name).Cursor()
+	for _, name := range perClusterBuckets {
+		at, cursor := bucketIndex(name), tx.Bucket(name).Cursor()
 		for k, v := cursor.First(); k != nil; {
 			cluster := firstPart(k)
 			sum, prefix := hashEntry(at, k, v), appendPart(nil, cluster)
@@ -47,16 +47,16 @@ func (m *memory) countParts(tx *bolt.Tx) {
 	}
 }
 
-// put is sums.put, and keeps the sum of the value's cluster up to date.
+// put is like sums.put, but also updates the sum of the value's cluster.
 func (m *memory) put(tx *bolt.Tx, bucket, key, value []byte) error {
-	at := position(bucket)
+	at := bucketIndex(bucket)
 	was := m.sums[at]
 	err := m.sums.put(tx, bucket, key, value)
-	if includes(partBuckets, string(bucket)) {
+	if includes(perClusterBuckets, string(bucket)) {
 		cluster := firstPart(key)
 		p := m.parts[cluster]
-		if p.since != idOf(tx) {
-			p.since, p.before = idOf(tx), p.now
+		if p.changedInTx != txID(tx) {
+			p.changedInTx, p.previous = txID(tx), p.now
 		}
 		p.now += m.sums[at] - was
 		m.parts[cluster] = p
@@ -64,11 +64,11 @@ func (m *memory) put(tx *bolt.Tx, bucket, key, value []byte) error {
 	return err
 }
 
-// holdsPart reports whether all values of a cluster are intact, and add up to its sum.
-func holdsPart(tx *bolt.Tx, cluster string, want partSum) bool {
+// isClusterIntact reports whether all values of a cluster match their checksums and add up to the expected sum.
+func isClusterIntact(tx *bolt.Tx, cluster string, want partSum) bool {
 	prefix, sum := appendPart(nil, cluster), uint64(0)
-	for _, name := range partBuckets {
-		at, cursor := position(name), tx.Bucket(name).Cursor()
+	for _, name := range perClusterBuckets {
+		at, cursor := bucketIndex(name), tx.Bucket(name).Cursor()
 		for k, v := cursor.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
 			if !intact(v) {
 				return false
@@ -76,11 +76,11 @@ func holdsPart(tx *bolt.Tx, cluster string, want partSum) bool {
 			sum += hashEntry(at, k, v)
 		}
 	}
-	return sum == want.at(tx)
+	return sum == want.visibleTo(tx)
 }
 
-// readPart returns the records of a cluster.
-func readPart(tx *bolt.Tx, cluster string) (all []*Record, err error) {
+// readClusterRecords returns the records of a cluster.
+func readClusterRecords(tx *bolt.Tx, cluster string) (all []*Record, err error) {
 	for _, b := range [][]byte{bucketRecords, bucketEndpoints} {
 		err := eachFrom(tx, b, appendPart(nil, cluster), recordKey, func(_ []byte, r *Record) { all = append(all, r) })
 		if err != nil {
@@ -90,9 +90,9 @@ func readPart(tx *bolt.Tx, cluster string) (all []*Record, err error) {
 	return all, nil
 }
 
-// indexPart adds all records of a cluster to the index, unless it has them. A cluster is indexed before the first
-// change of what the index holds, so the records are current however long ago they were read.
-func (m *memory) indexPart(cluster string, all []*Record) {
+// indexCluster adds a cluster's records to the in-memory index, unless the cluster is already indexed. A cluster is
+// always indexed before any change that affects the index, so the records are valid no matter when they were read.
+func (m *memory) indexCluster(cluster string, all []*Record) {
 	if !m.unindexed[cluster] {
 		return
 	}
@@ -103,28 +103,30 @@ func (m *memory) indexPart(cluster string, all []*Record) {
 	}
 }
 
-// needIndex indexes a cluster before the step reads or changes its records.
+// needIndex ensures that a cluster is indexed before the step reads or changes its records.
 func (st *step) needIndex(cluster string) error {
 	if !st.m.unindexed[cluster] {
 		return nil
 	}
-	if !holdsPart(st.tx, cluster, st.m.parts[cluster]) {
+	if !isClusterIntact(st.tx, cluster, st.m.parts[cluster]) {
 		return corrupt("the records of member cluster " + cluster)
 	}
-	all, err := readPart(st.tx, cluster)
+	all, err := readClusterRecords(st.tx, cluster)
 	if err == nil {
-		st.m.indexPart(cluster, all)
+		st.m.indexCluster(cluster, all)
 	}
 	return err
 }
 
-// needsNoIndex reports whether an operation replaces endpoints, as far as it tells. They refer to nothing.
+// needsNoIndex reports whether an operation can be applied without the index, judging by the operation alone. That is
+// true for a write of endpoints, which refer to no other record.
 func needsNoIndex(op Op) bool {
 	return op.Key.Kind == record.KindEndpoints && op.Content != nil && len(op.Content.Refs) == 0
 }
 
-// spareIndex lets the step replace endpoints in a cluster that is not indexed. A replica that has restarted finds such
-// changes in most clusters, and would otherwise decode them all before it has caught up.
+// spareIndex preloads an endpoints record, so that the step can replace it without indexing its cluster. A restarted
+// replica replays endpoint changes for most clusters, and would otherwise decode all their records before it has caught
+// up.
 func (st *step) spareIndex(op Op) {
 	if _, seen := st.seen[op.Key]; seen || !st.m.unindexed[op.Key.Cluster] || !needsNoIndex(op) {
 		return
@@ -134,7 +136,8 @@ func (st *step) spareIndex(op Op) {
 	}
 }
 
-// Prepare indexes the clusters whose records some entries change. Apply would do so too, but readers wait meanwhile.
+// Prepare indexes the clusters whose records the given entries change. Apply would index them too, but would block
+// readers while doing so.
 func (s *Store) Prepare(entries []Entry) {
 	for _, e := range entries {
 		s.mu.RLock()
@@ -150,8 +153,8 @@ func (s *Store) Prepare(entries []Entry) {
 	}
 }
 
-// needIndex indexes a cluster for a reader. If that fails, the index lacks the cluster's records: Watch then reports the
-// damage, and no change of the cluster is applied.
+// needIndex ensures that a cluster is indexed for a reader. If indexing fails, the index lacks the cluster's records.
+// Watch then reports the damage, and no change to the cluster is applied.
 func (s *Store) needIndex(cluster string) {
 	lacks := func() bool {
 		s.mu.RLock()
@@ -168,13 +171,14 @@ func (s *Store) needIndex(cluster string) {
 	}
 }
 
-// SnapshotCluster is like Snapshot, but only for the records of one member cluster, and those that belong to none. It
-// checks and reads no other records.
+// SnapshotCluster is like Snapshot, but covers only the records of one member cluster and the records that belong to no
+// cluster. It neither checks nor reads other records.
 func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uint64, err error) {
 	clusters := slices.Compact([]string{"", cluster})
 	err = s.withHandle(func(h *handle) error {
 		return h.view(func(tx *bolt.Tx) error {
-			if !s.holdsParts(h, tx, clusters) { // The sums may also be those of a later state, so an audit decides.
+			// The sums may belong to a later state, so a mismatch needs a full audit.
+			if !s.areClustersIntact(h, tx, clusters) {
 				if err := h.verify(tx); err != nil {
 					return err
 				}
@@ -185,7 +189,7 @@ func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uin
 			}
 			index = meta.Applied
 			for _, cluster := range clusters {
-				if err := s.visitPart(tx, cluster, f); err != nil {
+				if err := s.visitClusterRecords(tx, cluster, f); err != nil {
 					return err
 				}
 			}
@@ -195,8 +199,8 @@ func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uin
 	return index, err
 }
 
-// holdsParts reports whether the bucket meta and the values of some clusters match the inventory.
-func (s *Store) holdsParts(h *handle, tx *bolt.Tx, clusters []string) bool {
+// areClustersIntact reports whether the meta bucket and the values of the given clusters match the inventory.
+func (s *Store) areClustersIntact(h *handle, tx *bolt.Tx, clusters []string) bool {
 	var want []partSum
 	s.mu.RLock()
 	for _, cluster := range clusters {
@@ -205,24 +209,24 @@ func (s *Store) holdsParts(h *handle, tx *bolt.Tx, clusters []string) bool {
 	s.mu.RUnlock()
 	ok := audit(h.treeOf(tx), [][]byte{bucketMeta}) == nil
 	for i, cluster := range clusters {
-		ok = ok && holdsPart(tx, cluster, want[i])
+		ok = ok && isClusterIntact(tx, cluster, want[i])
 	}
 	return ok
 }
 
-// visitPart calls f for each record of a cluster whose values have been checked.
-func (s *Store) visitPart(tx *bolt.Tx, cluster string, f func(Change) error) error {
+// visitClusterRecords calls f for each record of a cluster. The caller must have checked the cluster's values.
+func (s *Store) visitClusterRecords(tx *bolt.Tx, cluster string, f func(Change) error) error {
 	pinned := newMemory()
 	err := eachFrom(tx, bucketPins, appendPart(nil, cluster), nil, func(_ []byte, p *Pin) { pinned.setPin(*p, true) })
 	if err != nil {
 		return err
 	}
-	all, err := readPart(tx, cluster)
+	all, err := readClusterRecords(tx, cluster)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.mem.indexPart(cluster, all)
+	s.mem.indexCluster(cluster, all)
 	s.mu.Unlock()
 	for _, r := range all {
 		if err := f(Change{Index: r.Modified, Key: r.Key, Record: r, Pins: pinned.pinsOf(r.Key)}); err != nil {

@@ -8,20 +8,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Prev stands in for Cur in two cases. While Cur waits for other records, it must be the content that was served last,
-// or proxies would go back in time. Once proxies reject Cur, it must be one that they have accepted. After quick edits
-// these are two different contents, so a record keeps the second as Proven, and a pin makes it Prev.
+// A record's Prev is served instead of Cur in two cases. While Cur waits for other records, Prev must be the content
+// that was served last, or proxies would regress to older configuration. Once proxies reject Cur, Prev must be a
+// content that they have accepted. After rapid edits these can be two different contents. So a record keeps the last
+// accepted content as Proven, and a pin promotes Proven to Prev.
 //
-// Only the leader knows what proxies have accepted. It writes that into the commands (Command.Accepted), so all
-// replicas decide alike without further entries in the log.
+// Only the leader knows which contents proxies have accepted. It adds this to each command as Command.Accepted, so all
+// replicas reach the same decision without extra log entries.
 
-// KeepsProven reports whether the records of a kind keep a proven content. These are the kinds whose earlier contents
-// lose what no grant allows any more. An older secret could bring back a revoked password.
+// KeepsProven reports whether records of a kind keep a Proven content. Only the kinds whose earlier contents are
+// updated when a grant is revoked do so. Secrets do not, because an older secret could restore a revoked password.
 func KeepsProven(kind record.Kind) bool {
 	return kind == record.KindRoute || kind == record.KindGateway || kind == record.KindListenerSet
 }
 
-// acceptedAt returns Command.Accepted for one of the command's records, 0 = nothing is known.
+// acceptedAt returns Command.Accepted for the command's i-th record, or 0 if it is unknown.
 func (st *step) acceptedAt(i int) uint64 {
 	if i < len(st.accepted) {
 		return st.accepted[i]
@@ -29,10 +30,11 @@ func (st *step) acceptedAt(i int) uint64 {
 	return 0
 }
 
-// succeed sets the earlier contents of next, which replaces old. Proxies have accepted the index accepted.
+// succeed sets Prev and Proven in next, the record that replaces old. accepted is the index up to which proxies have
+// accepted the record.
 func (st *step) succeed(next, old *Record, accepted uint64) error {
 	next.Prev, next.PrevAt = old.Prev, old.PrevAt
-	if b := old.Rollback; b != nil { // Cur is what an operator does not want
+	if b := old.Rollback; b != nil { // An operator has rolled back old.Cur, so it must not become Prev.
 		if b.Resolved == 0 || st.m.live(old.Key, &b.Content) {
 			next.Prev, next.PrevAt = new(b.Content), b.Index()
 		}
@@ -46,11 +48,11 @@ func (st *step) succeed(next, old *Record, accepted uint64) error {
 		return nil
 	}
 	if live {
-		if ok, err := st.servedAt(accepted, &old.Cur, old.Modified); ok || err != nil {
+		if ok, err := st.wasServedBy(accepted, &old.Cur, old.Modified); ok || err != nil {
 			return err
 		}
 	}
-	proven, at, err := st.provenBefore(old, accepted)
+	proven, at, err := st.lastProvenContent(old, accepted)
 	next.Unproven = live || proven != old.Prev
 	if next.Unproven {
 		next.Proven, next.ProvenAt = proven, at
@@ -58,27 +60,28 @@ func (st *step) succeed(next, old *Record, accepted uint64) error {
 	return err
 }
 
-// provenBefore returns the newest content before Cur that proxies have accepted, and the index at which it was
+// lastProvenContent returns the newest content before Cur that proxies have accepted, and the index at which it was
 // written. It returns nil if there is none.
-func (st *step) provenBefore(r *Record, accepted uint64) (_ *Content, at uint64, err error) {
+func (st *step) lastProvenContent(r *Record, accepted uint64) (_ *Content, at uint64, err error) {
 	if !r.Unproven {
 		return r.Prev, r.PrevAt, nil
 	}
 	// A proxy that has been served Cur may have skipped Prev.
-	skipped, err := st.servedAt(accepted, &r.Cur, r.Modified)
+	skipped, err := st.wasServedBy(accepted, &r.Cur, r.Modified)
 	if err != nil {
 		return nil, 0, err
 	}
 	if !skipped || slices.ContainsFunc(st.m.pinsOf(r.Key), func(p Pin) bool { return p.Hash == r.Cur.Hash }) {
-		if ok, err := st.servedAt(accepted, r.Prev, r.PrevAt); ok || err != nil {
+		if ok, err := st.wasServedBy(accepted, r.Prev, r.PrevAt); ok || err != nil {
 			return r.Prev, r.PrevAt, err
 		}
 	}
 	return r.Proven, r.ProvenAt, nil
 }
 
-// servedAt reports whether a content had been written by an index, and waited for no other record any more.
-func (st *step) servedAt(index uint64, c *Content, written uint64) (bool, error) {
+// wasServedBy reports whether a content could be served at the given index: it had been written, and all records that
+// it refers to existed.
+func (st *step) wasServedBy(index uint64, c *Content, written uint64) (bool, error) {
 	if index < written {
 		return false, nil
 	}
@@ -90,10 +93,10 @@ func (st *step) servedAt(index uint64, c *Content, written uint64) (bool, error)
 	return true, nil
 }
 
-// reject pins a record, and makes its proven content the one that stands in for the rejected one.
+// reject pins a record that proxies have rejected, and promotes its proven content to Prev, which is served instead.
 //
-// If the leader knows nothing of what proxies have accepted, Prev stays, because they may have run it for months. If
-// they then reject Prev too, Proven takes its place instead of a reduced form.
+// If the leader does not know which contents proxies have accepted, Prev is kept, because proxies may have run it for
+// months. If they then reject Prev too, Proven replaces it, rather than a reduced form of the record.
 func (st *step) reject(p Pin) error {
 	r, err := st.get(p.Key)
 	if err != nil {
@@ -103,12 +106,12 @@ func (st *step) reject(p Pin) error {
 		return st.pin(p, true)
 	}
 	if p.Hash != r.Cur.Hash && r.Proven != nil && st.m.pins[p.Key][p.Fleet].Hash == r.Cur.Hash {
-		return st.promote(r, r.Proven, r.ProvenAt)
+		return st.promoteToPrev(r, r.Proven, r.ProvenAt)
 	}
 	if accepted := st.acceptedAt(0); accepted > 0 {
-		proven, at, err := st.provenBefore(r, accepted)
+		proven, at, err := st.lastProvenContent(r, accepted)
 		if err == nil && proven != nil {
-			err = st.promote(r, proven, at)
+			err = st.promoteToPrev(r, proven, at)
 		}
 		if err != nil {
 			return err
@@ -117,19 +120,19 @@ func (st *step) reject(p Pin) error {
 	return st.pin(p, true)
 }
 
-// promote stores a content as the previous version of a record.
-func (st *step) promote(r *Record, c *Content, at uint64) error {
+// promoteToPrev stores c as the previous content of a record.
+func (st *step) promoteToPrev(r *Record, c *Content, at uint64) error {
 	st.m.unindex(r)
 	return st.save(r.withPrev(c, at))
 }
 
-// withPrev returns a copy of a record whose only earlier content, apart from rollbacks, is c. c may be nil.
+// withPrev returns a copy of a record with c as Prev and with no Proven content. Rollbacks are kept. c may be nil.
 func (r Record) withPrev(c *Content, at uint64) *Record {
 	r.Prev, r.PrevAt, r.Unproven, r.Proven, r.ProvenAt = c, at, false, nil, 0
 	return &r
 }
 
-// without returns a copy of a record that lacks the earlier contents that refer to k.
+// without returns a copy of the record in which Prev and Proven are dropped if they refer to k.
 func (r Record) without(k Key) *Record {
 	if r.Proven != nil && slices.Contains(r.Proven.Refs, k) {
 		r.Proven, r.ProvenAt = nil, 0

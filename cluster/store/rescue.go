@@ -16,11 +16,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// Rescue checks whether a group can continue with the store in directory from, and returns its Group and Index. That
-// is so if the store is intact, which whole reports, or if its inventory confirms everything but the history. Unless to
-// is "", Rescue writes a copy there. A damaged history is left out entirely, since each entry is read with the help of
-// the later ones. The store may be open, but not being written. Rescue may return ErrNewer or ErrCorrupt,
-// with Group and Index as far as they can still be read.
+// Rescue checks whether a group can continue with the store in the directory from, and returns the store's Group and
+// Index. The group can continue if the store is intact, in which case whole is true, or if the inventory confirms every
+// bucket except the history.
+//
+// Unless to is empty, Rescue writes a copy of the store to that directory. The copy omits a damaged history entirely,
+// because decoding an entry needs the later entries. The store may be open, but must not be written in the meantime. If
+// Rescue returns ErrNewer or ErrCorrupt, it still returns Group and Index if they are readable.
 func Rescue(from, to string) (s Summary, whole bool, err error) {
 	f, err := os.Open(filepath.Join(from, FileName))
 	if err != nil {
@@ -29,7 +31,7 @@ func Rescue(from, to string) (s Summary, whole bool, err error) {
 	defer func() { _ = f.Close() }()
 	tree, err := boltfile.Read(f)
 	if err != nil {
-		return s, false, asDamage(err)
+		return s, false, asDamageError(err)
 	}
 	kept := allBuckets
 	err = audit(tree, kept)
@@ -50,7 +52,7 @@ func Rescue(from, to string) (s Summary, whole bool, err error) {
 	return Summary{Group: state.ClusterID, Index: state.Applied}, whole && err == nil, err
 }
 
-// copyBuckets writes some buckets of a file to a new store in a directory.
+// copyBuckets copies the given buckets of a file to a new store in the directory to.
 func copyBuckets(tree boltfile.Tree, buckets [][]byte, to string) error {
 	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o700)); err != nil {
 		return fmt.Errorf("rescuing the store: %w", err)

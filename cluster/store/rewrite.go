@@ -2,8 +2,8 @@ package store
 
 import "strings"
 
-// RewriteCommand replaces the payloads of records by others that mean the same, such as secrets that are sealed with
-// another key. Unlike a put, it needs no shard, keeps pins, and leaves no entry in the history.
+// RewriteCommand replaces the payloads of records with equivalent payloads, such as secrets that are sealed with
+// another key. Unlike a put, it needs no shard, keeps pins, and adds no history entry.
 type RewriteCommand struct {
 	Records []Rewrite
 }
@@ -11,7 +11,7 @@ type RewriteCommand struct {
 // Rewrite holds the new payloads of one record. It has no effect if the record has changed.
 type Rewrite struct {
 	Key       Key
-	Expect    uint64 // Record.Modified
+	Expect    uint64 // the expected Record.Modified
 	Cur, Prev []byte
 }
 

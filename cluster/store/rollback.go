@@ -10,8 +10,9 @@ import (
 // Index returns the index at which the content of the rollback was written.
 func (b *Rollback) Index() uint64 { return max(b.At, b.Resolved) }
 
-// Earlier returns the earlier contents of a record that are served in place of its newest one, or may be: that of its
-// rollback, and the previous one while its successor is rejected or waits for other records. nil = none.
+// Earlier returns the earlier contents that are, or may be, served instead of a record's newest content. rollback is
+// the content of the record's rollback. previous is Prev, if the content that should be served is rejected or waits for
+// other records. Either result may be nil.
 func (s *Store) Earlier(r *Record) (rollback, previous *Content) {
 	wanted := &r.Cur
 	if r.Rollback != nil {
@@ -40,7 +41,7 @@ func (st *step) rollback(c *RollbackCommand) (Result, error) {
 	}
 	next, res := st.withRollback(*r, c)
 	if next.Rollback != r.Rollback {
-		err = st.note(r, Past{Time: c.Time, By: c.By, Note: c.Why})
+		err = st.recordRollbackChange(r, Past{Time: c.Time, By: c.By, Note: c.Why})
 	}
 	if err != nil || reflect.DeepEqual(&next, r) {
 		return res, err
@@ -52,7 +53,7 @@ func (st *step) rollback(c *RollbackCommand) (Result, error) {
 	return res, st.save(&next)
 }
 
-// withRollback returns a record as a command leaves it.
+// withRollback returns the record with a rollback command applied.
 func (st *step) withRollback(r Record, c *RollbackCommand) (_ Record, res Result) {
 	switch {
 	case c.Rollback == nil && c.Prepare:
@@ -63,7 +64,7 @@ func (st *step) withRollback(r Record, c *RollbackCommand) (_ Record, res Result
 		}
 		r.Rollback = nil
 		if st.m.level >= format.Resolving {
-			r.Modified = st.index // proxies must acknowledge the newest content anew
+			r.Modified = st.index // Proxies must acknowledge the newest content again.
 		}
 	default:
 		back := *c.Rollback
@@ -82,13 +83,14 @@ func (st *step) withRollback(r Record, c *RollbackCommand) (_ Record, res Result
 	return r, res
 }
 
-// note adds to the history that the rollback of a record began, changed or ended. r is the record before that.
-func (st *step) note(r *Record, past Past) error {
+// recordRollbackChange adds a history entry for a rollback that began, changed or ended. r is the record before the
+// change.
+func (st *step) recordRollbackChange(r *Record, past Past) error {
 	past.Index, past.Key, past.Rollback = st.index, r.Key, st.remembered(r.Rollback)
 	return st.append(past)
 }
 
-// remembered returns a rollback if the history may keep it.
+// remembered returns b if the format level allows the history to store rollbacks, and nil otherwise.
 func (st *step) remembered(b *Rollback) *Rollback {
 	if st.m.level < format.Resolving {
 		return nil
@@ -113,7 +115,7 @@ func (st *step) replaceEarlier(p *PutCommand, op Op) error {
 		if !st.m.live(k, &c) && st.m.live(k, &b.Content) {
 			next = *next.withPrev(new(b.Content), b.Index())
 		}
-		err = st.note(r, Past{Time: p.Time, Note: "still rolled back", Became: &c})
+		err = st.recordRollbackChange(r, Past{Time: p.Time, Note: "still rolled back", Became: &c})
 	case r.Prev != nil && r.Prev.Hash == hash:
 		next.Prev, next.PrevAt = &c, st.index
 	default:

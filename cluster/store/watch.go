@@ -8,16 +8,16 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// The pause between two checks of a store grows with its size, so that they take under a thousandth of one core.
+// The pause between two audits grows with the size of the store, so that audits use less than 0.1% of one core.
 const (
-	shortestPause = 10 * time.Second
-	pausePerMiB   = 2 * time.Second
+	minAuditPause    = 10 * time.Second
+	auditPausePerMiB = 2 * time.Second
 )
 
-// Watch checks the whole file again and again, and at once if a reader has met damage. It returns ErrCorrupt when it
-// finds any, or nil when ctx ends. It blocks neither readers nor the log.
+// Watch audits the whole file periodically, and immediately after a reader has met damage. It returns ErrCorrupt when
+// it finds damage, or nil when ctx ends. It blocks neither readers nor the application of log entries.
 func (s *Store) Watch(ctx context.Context) error {
-	for pause := shortestPause; ; {
+	for pause := minAuditPause; ; {
 		select {
 		case <-time.After(pause):
 		case <-s.suspect:
@@ -25,7 +25,7 @@ func (s *Store) Watch(ctx context.Context) error {
 			return nil
 		}
 		err := s.viewVerified(func(tx *bolt.Tx) error {
-			pause = shortestPause + time.Duration(tx.Size()>>20)*pausePerMiB
+			pause = minAuditPause + time.Duration(tx.Size()>>20)*auditPausePerMiB
 			return nil
 		})
 		if errors.Is(err, ErrCorrupt) {
@@ -34,8 +34,8 @@ func (s *Store) Watch(ctx context.Context) error {
 	}
 }
 
-// viewVerified is view for readers whose result leaves this replica, or replaces what it serves. f runs only if the
-// whole file is intact.
+// viewVerified is like view, but runs f only if the whole file is intact. It is for reads whose result is sent to other
+// processes or replaces the configuration that this replica serves.
 func (s *Store) viewVerified(f func(*bolt.Tx) error) error {
 	return s.withHandle(func(h *handle) error {
 		return h.view(func(tx *bolt.Tx) error {

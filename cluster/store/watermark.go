@@ -7,15 +7,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Watermarks returns the marks of the newest objects that the records of a shard may have been compiled from. If there
-// are none, that is unknown. The caller must not change them.
+// Watermarks returns marks that identify the newest objects from which a shard's records may have been compiled. An
+// empty result means that the objects are unknown. The caller must not modify the result.
 func (s *Store) Watermarks(shard uint64) record.Marks {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.mem.lastSeq[shard].Marks
 }
 
-// withMarks returns watermarks with some replaced. They may go back: an owner can have listed a restored cluster.
+// withMarks returns the old watermarks merged with the changed ones. A watermark may move backward, because the shard's
+// owner may have listed a cluster that was restored from a backup.
 func withMarks(old, changed record.Marks) record.Marks {
 	if len(changed) == 0 {
 		return old
@@ -26,7 +27,8 @@ func withMarks(old, changed record.Marks) record.Marks {
 	return out
 }
 
-// inheritedMarks returns the watermarks of the shards that get a new range: those of the shard that had all of it.
+// inheritedMarks returns the watermarks for each shard that gets a new hash range. A shard inherits the watermarks of
+// the old shard that covered its whole range, if there is one.
 func (m *memory) inheritedMarks(changed []Shard) map[uint64]record.Marks {
 	out := map[uint64]record.Marks{}
 	for _, r := range changed {
@@ -43,7 +45,8 @@ func (m *memory) inheritedMarks(changed []Shard) map[uint64]record.Marks {
 	return out
 }
 
-// writeMarks replaces the watermarks of shards. It writes nothing while there are none, as at earlier levels.
+// writeMarks replaces the watermarks of shards. It skips a shard that has neither old nor new marks, which is always
+// the case at earlier format levels.
 func (st *step) writeMarks(marks map[uint64]record.Marks) error {
 	for _, id := range slices.Sorted(maps.Keys(marks)) {
 		last := st.m.lastSeq[id]

@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// Error is the body of a response with a status from 400, if the request's header Accept names application/json.
+// Error is the body of a response with status 400 or higher, if the request's Accept header lists application/json.
 type Error struct {
 	APIVersion string `json:"apiVersion"`
-	Kind       string `json:"kind"`    // Error
-	Code       int    `json:"code"`    // the HTTP status; 503 = the request may be tried again
-	Reason     string `json:"reason"`  // its name, such as NotFound
-	Message    string `json:"message"` // for people
+	Kind       string `json:"kind"`    // always "Error"
+	Code       int    `json:"code"`    // the HTTP status; after 503, the request may be retried
+	Reason     string `json:"reason"`  // the name of the status, such as NotFound
+	Message    string `json:"message"` // human-readable description
 }
 
-// UserHeader is the header in which a client states its user's name, percent-encoded. The name goes into the history,
-// but only where no token names a person.
+// UserHeader is the header in which a client sends its user's name, percent-encoded. The history records this name only
+// if no token identifies the user.
 const UserHeader = "Fleetgate-User"
 
 // StoreHash is the response to GET /v1/hash. Replicas with the same index have the same hash.
@@ -30,14 +30,14 @@ type StoreHash struct {
 
 // TransferRequest is the body of POST /v1/replicas/transfer, which makes another replica the leader.
 type TransferRequest struct {
-	Replica string `json:"replica"` // ID
+	Replica string `json:"replica"` // ID of the new leader
 }
 
 // LogLevelRequest is the body of POST /v1/log-level.
 type LogLevelRequest struct {
-	Replica string `json:"replica,omitempty"` // ID; "" = all
+	Replica string `json:"replica,omitempty"` // replica ID; empty for all replicas
 	Level   string `json:"level"`             // one of LogLevels
-	Seconds int64  `json:"seconds,omitempty"` // after which the configured level returns; 0 = at a restart
+	Seconds int64  `json:"seconds,omitempty"` // how long the level lasts; 0 means until a restart
 }
 
 // ConfiguredLevel stands for the log level with which a replica was started.
@@ -46,10 +46,10 @@ const ConfiguredLevel = "default"
 // LogLevels are the values of LogLevelRequest.Level.
 var LogLevels = []string{"debug", "info", "warn", "error", ConfiguredLevel}
 
-// MaxLogLevelTime is the limit of LogLevelRequest.Seconds.
+// MaxLogLevelTime is the longest duration that LogLevelRequest.Seconds may specify.
 const MaxLogLevelTime = 30 * 24 * time.Hour
 
-// Validate returns an error for the author of an invalid request.
+// Validate checks the request. Its errors are meant for the client.
 func (q LogLevelRequest) Validate() error {
 	if !slices.Contains(LogLevels, q.Level) {
 		return fmt.Errorf("there is no log level %.40q: use one of %s", q.Level, strings.Join(LogLevels, ", "))
@@ -60,15 +60,15 @@ func (q LogLevelRequest) Validate() error {
 	return nil
 }
 
-// maxRollbackTime is the limit of RollbackRequest.Seconds: the longest that a time.Duration can hold.
-const maxRollbackTime = math.MaxInt64 / int64(time.Second)
+// maxRollbackSeconds is the upper limit of RollbackRequest.Seconds. It is the most that a time.Duration can hold.
+const maxRollbackSeconds = math.MaxInt64 / int64(time.Second)
 
-// Validate returns an error for the author of an invalid request.
+// Validate checks the request. Its errors are meant for the client.
 func (q RollbackRequest) Validate() error {
 	switch {
 	case !slices.Contains(RouteKinds, q.Kind):
 		return fmt.Errorf("kind %.40q: want one of %s", q.Kind, strings.Join(RouteKinds, ", "))
-	case q.Seconds < 0 || q.Seconds > maxRollbackTime:
+	case q.Seconds < 0 || q.Seconds > maxRollbackSeconds:
 		return fmt.Errorf("seconds %d: want a duration above 0, or none for until the route changes", q.Seconds)
 	case len(q.Reason) > MaxReason:
 		return fmt.Errorf("the reason is longer than %d bytes", MaxReason)
@@ -78,7 +78,7 @@ func (q RollbackRequest) Validate() error {
 	return nil
 }
 
-// Validate returns an error for the author of an invalid request.
+// Validate checks the request. Its errors are meant for the client.
 func (q RotateKeyRequest) Validate() error {
 	if !slices.Contains([]string{"seal", "peers", "proxies"}, q.Name) {
 		return fmt.Errorf("there is no key %.40q: want seal, peers or proxies", q.Name)
@@ -86,11 +86,11 @@ func (q RotateKeyRequest) Validate() error {
 	return nil
 }
 
-// LogLevel is the log level of one replica. GET and POST /v1/log-level answer with a list of them.
+// LogLevel is the log level of one replica. GET and POST /v1/log-level return a LogLevel for each replica.
 type LogLevel struct {
 	Replica    string    `json:"replica"`
 	Level      string    `json:"level,omitempty"`
 	Configured string    `json:"configured,omitempty"`
-	Until      time.Time `json:"until,omitzero"`  // when the configured level returns; zero = at a restart
+	Until      time.Time `json:"until,omitzero"`  // when the level reverts to Configured; zero means at a restart
 	Error      string    `json:"error,omitempty"` // why the replica did not answer
 }

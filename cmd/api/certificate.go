@@ -9,12 +9,13 @@ import (
 
 // CertificateUse is the response to GET /v1/certificate: the certificate in a Secret, and the listeners that serve it.
 type CertificateUse struct {
-	// Certificate is nil if no listener serves one from this Secret. Its Problem is only about its validity.
+	// Certificate is nil if no listener serves a certificate from this Secret. Its Problem field covers only the
+	// certificate's validity.
 	Certificate *Certificate `json:"certificate,omitempty"`
 	NotBefore   time.Time    `json:"notBefore,omitzero"`
-	// Findings are about the certificate, and about the hostnames of Listeners that it does not cover.
+	// Findings lists the problems of the certificate, and the listener hostnames that it does not cover.
 	Findings      []Finding             `json:"findings"`
-	Listeners     []CertificateListener `json:"listeners"` // the first ones, beginning with those that have a finding
+	Listeners     []CertificateListener `json:"listeners"` // truncated; listeners with a finding come first
 	MoreListeners int                   `json:"moreListeners,omitempty"`
 	Unchecked     int                   `json:"unchecked,omitempty"` // objects that this replica has yet to examine
 }
@@ -25,11 +26,11 @@ type CertificateListener struct {
 	Name     string `json:"name"`
 	Hostname string `json:"hostname,omitempty"`
 	Port     int32  `json:"port"`
-	Problem  string `json:"problem,omitempty"` // the reason why clients refuse it
+	Problem  string `json:"problem,omitempty"` // why clients refuse the certificate
 }
 
-// ParseCertificateQuery returns the Secret that the parameters of GET /v1/certificate name. Its errors are for the
-// author of the request.
+// ParseCertificateQuery parses the parameters of GET /v1/certificate, and returns the Secret that they name. Its errors
+// are meant for the client.
 func ParseCertificateQuery(parameters string) (Ref, error) {
 	v, err := url.ParseQuery(parameters)
 	if err != nil {

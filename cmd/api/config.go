@@ -13,28 +13,28 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// EnvoyResource is a resource that the proxies of a Gateway are served. GET /v1/config returns them.
+// EnvoyResource is an xDS resource that is served to the proxies of a Gateway. GET /v1/config returns a list of them.
 type EnvoyResource struct {
 	Type    string `json:"type"` // one of ResourceTypes
 	Name    string `json:"name"`
 	Version string `json:"version"`
-	Index   uint64 `json:"index"` // of the newest change that it contains
-	// Resource is its content in Envoy's JSON, without what may be secret. A secret has none.
+	Index   uint64 `json:"index"` // log index of the newest change in the resource
+	// Resource is the content in Envoy's JSON format, with sensitive values redacted. It is empty for a secret.
 	Resource json.RawMessage `json:"resource,omitempty"`
 }
 
-// ResourceTypes has the names of the types of Envoy resources.
+// ResourceTypes holds the name of each Envoy resource type.
 var ResourceTypes = [resource.NumTypes]string{resource.Secret: "secret", resource.Cluster: "cluster",
 	resource.Endpoints: "endpoints", resource.Scope: "scope", resource.Listener: "listener", resource.Route: "route",
 	resource.ScopedListener: "scoped-listener", resource.Extension: "extension",
 	resource.GrownListener: "grown-listener"}
 
-// ConfigQuery selects resources of a fleet: the parameters of GET /v1/config.
+// ConfigQuery holds the parameters of GET /v1/config, which select resources of a fleet.
 type ConfigQuery struct {
 	Fleet string // cluster/namespace/gateway
-	Type  string // "" = all
-	Name  string // a part of their names
-	Brief bool   // without their content
+	Type  string // empty for all types
+	Name  string // substring of the resource names
+	Brief bool   // omit the content of the resources
 }
 
 // Encode returns the query as URL parameters.
@@ -43,7 +43,7 @@ func (q ConfigQuery) Encode() string {
 		"brief": {strconv.FormatBool(q.Brief)}}.Encode()
 }
 
-// ParseConfigQuery is the inverse of Encode. Its errors are for the author of the request.
+// ParseConfigQuery is the inverse of Encode. Its errors are meant for the client.
 func ParseConfigQuery(parameters string) (q ConfigQuery, err error) {
 	v, err := url.ParseQuery(parameters)
 	if err != nil {

@@ -8,15 +8,16 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// A crash is a finding while it is fresh, or if the Gateway's Envoys have had another one recently. After that it is a
-// notice for a while, so that one lost pod among thousands does not make the whole installation unhealthy.
+// A crash is reported as a finding during crashFindingPeriod, or during RecentCrash if the Gateway's Envoys have had
+// another recent crash. It is then only a notice until crashNoticePeriod ends, so that one lost pod among thousands
+// does not make the whole installation unhealthy.
 const (
-	freshCrash  = time.Minute
-	RecentCrash = 10 * time.Minute // for how long a crash counts as recent
-	notedCrash  = time.Hour
+	crashFindingPeriod = time.Minute
+	RecentCrash        = 10 * time.Minute // how long a crash counts as recent
+	crashNoticePeriod  = time.Hour
 )
 
-// DescribeCrash says how an Envoy has ended, as in "crashed (signal: segmentation fault) after 3m2s".
+// DescribeCrash describes how an Envoy ended, as in "crashed (signal: segmentation fault) after 3m2s".
 func DescribeCrash(c xds.Crash) string {
 	verb, uptime := "crashed", ""
 	if c.Hung {
@@ -28,7 +29,7 @@ func DescribeCrash(c xds.Crash) string {
 	return fmt.Sprintf("%s%s (%s)", verb, uptime, c.Cause)
 }
 
-// crashFindings returns the findings about the crashes of a view's proxies, and those that are only notices.
+// crashFindings returns the crashes of the view's proxies, split into findings and notices.
 func (v View) crashFindings() (findings, notices []Finding) {
 	now, recent := v.Knowledge.Time, map[string]int{}
 	for _, p := range v.Proxies {
@@ -37,11 +38,11 @@ func (v View) crashFindings() (findings, notices []Finding) {
 		}
 	}
 	for _, p := range v.Proxies {
-		if p.Crashes.Since(now.Add(-notedCrash)) == 0 {
+		if p.Crashes.Since(now.Add(-crashNoticePeriod)) == 0 {
 			continue
 		}
 		age, repeated := now.Sub(p.Crashes.Newest().Time), recent[p.Fleet] > 1
-		if f := crashFinding(p, repeated); age < freshCrash || age < RecentCrash && repeated {
+		if f := crashFinding(p, repeated); age < crashFindingPeriod || age < RecentCrash && repeated {
 			findings = append(findings, f)
 		} else {
 			notices = append(notices, f)
@@ -63,7 +64,7 @@ func crashFinding(p xds.Report, grave bool) Finding {
 		Graph:   &Ref{Cluster: cluster, Kind: "Gateway", Namespace: namespace, Name: name}}
 }
 
-// crashes adds the crashes of Envoys.
+// crashes adds the findings and notices about Envoy crashes to the summary.
 func (s *summary) crashes(v View) {
 	line := func(f Finding) string {
 		return s.line("", "proxy %s of %s: %s", f.Subject.Name,

@@ -8,17 +8,17 @@ import (
 // ClusterDrainRequest is the body of POST /v1/clusters/drain.
 type ClusterDrainRequest struct {
 	Cluster string `json:"cluster"`
-	Percent int    `json:"percent"` // of its requests that other clusters take, up to 100; 0 ends the drain
+	Percent int    `json:"percent"` // percentage of requests to shift to other clusters, up to 100; 0 ends the drain
 }
 
 // ClusterDrain is the drain of a member cluster.
 type ClusterDrain struct {
 	Percent int `json:"percent"`
-	// Since is when it began; another percentage does not change that. An edge replica does not know it.
+	// Since is when the drain began. Changing the percentage does not reset it. It is zero on an edge replica.
 	Since time.Time `json:"since,omitzero"`
 }
 
-// String returns the drain as the end of a sentence about its cluster.
+// String describes the drain in a phrase such as "drained by 50%".
 func (d ClusterDrain) String() string {
 	if d.Since.IsZero() {
 		return fmt.Sprintf("drained by %d%%", d.Percent)
@@ -30,48 +30,53 @@ func (d ClusterDrain) String() string {
 type DrainResult struct {
 	Cluster string `json:"cluster"`
 	Percent int    `json:"percent"`
-	// OnlyHosts are the hostnames that no other cluster serves; * = any. OnlyServices are the exported Services, as
-	// NAMESPACE/NAME, that have ready pods in no other. Clusters that are completely drained do not count as others.
+	// OnlyHosts lists the hostnames that no other cluster serves, where * means any hostname. OnlyServices lists the
+	// exported Services, as NAMESPACE/NAME, that have ready pods in no other cluster. Both lists ignore other clusters
+	// that are completely drained.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
-	// Unknown says why those lists may be incomplete, such as a cluster that has not been read.
+	// Unknown gives the reasons why OnlyHosts and OnlyServices may be incomplete, such as a cluster that has not been
+	// read.
 	Unknown []string `json:"unknown,omitempty"`
 }
 
 // DrainProgress is the response to POST /v1/clusters/drain-progress.
 type DrainProgress struct {
-	Percent int `json:"percent"` // as it is stored now
-	// Proxies are those of all clusters that import a Service of this one, and those of its Gateways in DNS. The good
-	// ones have acknowledged Percent.
+	Percent int `json:"percent"` // the currently stored drain percentage
+	// Proxies counts the proxies that the drain affects: the proxies of any cluster that import a Service of the
+	// drained cluster, and the proxies of its Gateways that are published in DNS. Good counts the proxies that have
+	// acknowledged Percent.
 	Proxies Count `json:"proxies"`
-	// Lagging is the number of those proxies that are connected, and have not acknowledged it.
+	// Lagging is the number of affected proxies that are connected but have not acknowledged Percent.
 	Lagging int `json:"lagging,omitempty"`
-	// Unknown says why the cluster may get requests that this answer leaves out.
+	// Unknown gives the reasons why the cluster may receive requests that this response does not count.
 	Unknown []string `json:"unknown,omitempty"`
-	// Early means that the leader has not heard from all replicas yet, so Proxies may lack some.
+	// Early means that the leader has not heard from all replicas yet, so Proxies may be incomplete.
 	Early bool `json:"early,omitempty"`
-	// Counting is the number of those proxies whose counters are in this answer.
+	// Counting is the number of affected proxies whose request counters are included in this response.
 	Counting int `json:"counting"`
-	// Requests were sent to the Services that this cluster shares with others, and Arrived of them went to this cluster.
-	// Both fall when pods or proxies leave, so only the difference between two answers has a meaning.
+	// Requests counts the requests to the Services that this cluster shares with other clusters. Arrived counts how
+	// many of them went to this cluster. Both decrease when pods or proxies leave, so only the difference between two
+	// responses is meaningful.
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
-	// Shares divides these requests by the percentage that the cluster should get of them at most.
+	// Shares breaks down Requests and Arrived. The key is the highest percentage of the requests that the cluster
+	// should receive.
 	Shares map[int]DrainShare `json:"shares,omitempty"`
-	DNS    *DrainDNS          `json:"dns,omitempty"` // nil = the cluster has no Gateway in DNS
+	DNS    *DrainDNS          `json:"dns,omitempty"` // nil if the cluster has no Gateway in DNS
 }
 
-// DrainShare is a part of the requests of a DrainProgress.
+// DrainShare holds the request counts for one entry of DrainProgress.Shares.
 type DrainShare struct {
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
 }
 
-// DrainDNS is how far DNS and its clients have followed a drain.
+// DrainDNS reports how far the DNS records and their clients have followed a drain.
 type DrainDNS struct {
-	Pending    string `json:"pending,omitempty"` // what the records still wait for
-	Kept       int    `json:"kept,omitempty"`    // hostnames that stay, because they have no other address
+	Pending    string `json:"pending,omitempty"` // why the DNS records do not reflect the drain yet
+	Kept       int    `json:"kept,omitempty"`    // hostnames that keep this cluster's address, having no other
 	TTLSeconds int    `json:"ttlSeconds"`
-	// Served counts the requests and connections that the cluster's Gateways in DNS have served.
+	// Served counts the requests and connections served by the cluster's Gateways that are published in DNS.
 	Served uint64 `json:"served"`
 }

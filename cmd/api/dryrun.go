@@ -5,15 +5,15 @@ import (
 	"strings"
 )
 
-// DryRun is the response to an action that was only tried. The action has passed its checks, and nothing was changed.
+// DryRun is the response to a dry run of an action. It means that the action passed its checks. Nothing was changed.
 type DryRun struct {
 	APIVersion string `json:"apiVersion"`
-	Kind       string `json:"kind"`             // DryRun
-	Action     string `json:"action,omitempty"` // as the history would describe it
-	// Answer is what the action would answer, as far as that is known beforehand.
+	Kind       string `json:"kind"`             // always "DryRun"
+	Action     string `json:"action,omitempty"` // the action, as the history would describe it
+	// Answer is the response that the action would return, as far as it is known in advance.
 	Answer json.RawMessage `json:"answer,omitempty"`
 }
 
-// DryRunPath returns the path at which an action is only tried. Replicas of earlier releases lack that path, whereas
-// they would ignore the parameter or the field dryRun, and act.
+// DryRunPath returns the path for a dry run of an action. Dry runs use a separate path because replicas of earlier
+// releases reject an unknown path. They would ignore a dryRun parameter or field, and perform the action.
 func DryRunPath(action string) string { return "/v1/dry-run/" + strings.TrimPrefix(action, "/v1/") }

@@ -2,18 +2,18 @@ package api
 
 import "time"
 
-// EdgeReplica is what an edge replica knows about itself.
+// EdgeReplica is the state that an edge replica reports about itself.
 type EdgeReplica struct {
 	Cluster   string `json:"cluster"`
 	Group     string `json:"group"` // host:port at which it reaches the replicas of the group
 	Connected bool   `json:"connected"`
 	Trouble   string `json:"trouble,omitempty"` // why it is not connected
-	Ready     bool   `json:"ready"`             // it has a copy of the configuration, of whatever age
-	// Current is when the group last confirmed that the copy is up to date; zero = unknown.
+	Ready     bool   `json:"ready"`             // it has a copy of the configuration, however old
+	// Current is when the group last confirmed that the copy is up to date. Zero means unknown.
 	Current  time.Time `json:"current,omitzero"`
-	Gateways int       `json:"gateways"` // in the copy
+	Gateways int       `json:"gateways"` // number of Gateways in the copy
 	Routes   int       `json:"routes"`
-	Problems []string  `json:"problems,omitempty"` // with reading the endpoints of its cluster
+	Problems []string  `json:"problems,omitempty"` // failures to read the endpoints of its cluster
 }
 
 // summarizeEdge returns the local status of an edge replica.

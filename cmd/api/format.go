@@ -2,12 +2,12 @@ package api
 
 import "fmt"
 
-// Format is the state of an upgrade: the group's format level, and who keeps it from being raised.
+// Format is the state of an upgrade: the group's format level, and the components that prevent raising it.
 type Format struct {
 	Level int `json:"level"`
 	// Target is the highest level that any replica supports. An upgrade is unfinished while it is above Level.
 	Target int `json:"target"`
-	// Behind lists those that do not support Target, or may not.
+	// Behind lists the replicas, edge replicas and proxies that are not known to support Target.
 	Behind []Laggard `json:"behind,omitempty"`
 }
 
@@ -15,7 +15,7 @@ type Format struct {
 type Laggard struct {
 	Kind   string `json:"kind"` // one of the constants below
 	Name   string `json:"name"`
-	Level  int    `json:"level"` // the highest that it supports, 0 = unknown
+	Level  int    `json:"level"` // the highest level that it supports; 0 if unknown
 	Remedy string `json:"remedy"`
 }
 
@@ -35,19 +35,20 @@ func (l Laggard) String() string {
 	return oneLine(fmt.Sprintf("%s %s (%s): %s", l.Kind, l.Name, level, l.Remedy))
 }
 
-// FinishRequest is the body of POST /v1/upgrade/finish, which raises the format level and answers with a Format.
+// FinishRequest is the body of POST /v1/upgrade/finish, which raises the format level and returns a Format.
 type FinishRequest struct {
-	// Force raises the level although edge replicas or proxies are behind. Replicas always hold it back.
+	// Force raises the level even if edge replicas or proxies are behind. It does not override a replica that is
+	// behind.
 	Force bool `json:"force,omitempty"`
 }
 
-// ComingChange is a change of behaviour that comes when an upgrade is finished. GET /v1/upgrade/changes returns those
-// that affect any object.
+// ComingChange is a change in behaviour that takes effect when an upgrade is finished. GET /v1/upgrade/changes returns
+// the changes that affect at least one object.
 type ComingChange struct {
 	Level   int              `json:"level"`   // the format level from which it applies
-	What    string           `json:"what"`    // what changes, and what to do before
+	What    string           `json:"what"`    // what changes, and how to prepare for it
 	Total   int              `json:"total"`   // the number of affected objects, at least 1
-	Objects []AffectedObject `json:"objects"` // the first 1,000 of them
+	Objects []AffectedObject `json:"objects"` // the first 1,000 affected objects
 }
 
 // AffectedObject is an object of a member cluster that a ComingChange affects.

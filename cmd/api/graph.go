@@ -17,11 +17,11 @@ type Ref struct {
 	Name      string `json:"name"`
 }
 
-// Graph is the response to GET /v1/graph: a Gateway or a route as it is served, from the listeners to the pods. Its
-// lists are bounded and have what is wrong first; each "more" field counts what is left out.
+// Graph is the response to GET /v1/graph. It shows a Gateway or a route as it is served, from the listeners to the
+// pods. Its lists are truncated, and items with problems come first. Each More field counts the omitted items.
 type Graph struct {
 	Subject    Ref            `json:"subject"`
-	Found      bool           `json:"found"` // false = there is no such object, and the lists are empty
+	Found      bool           `json:"found"` // if false, the object does not exist and the lists are empty
 	Index      uint64         `json:"index"`
 	Notice     string         `json:"notice,omitempty"` // why the answer may be incomplete or out of date
 	Gateways   []GraphGateway `json:"gateways"`         // the subject, or the parents of the route
@@ -30,31 +30,32 @@ type Graph struct {
 	Backends   []GraphBackend `json:"backends"`
 }
 
-// GraphGateway is a Gateway in a Graph. Its Listeners include those of its ListenerSets, as "namespace/set/listener".
-// In the graph of a route, they are those to which the route is attached, or all of the Gateway's if there are none.
+// GraphGateway is a Gateway in a Graph. Its Listeners include the listeners of its ListenerSets, named
+// "namespace/set/listener". The graph of a route has only the listeners to which the route is attached, or all of the
+// Gateway's listeners if the route is attached to none.
 type GraphGateway struct {
 	Gateway
 	MoreListeners int           `json:"moreListeners,omitempty"`
 	Policies      []GraphPolicy `json:"policies,omitempty"`
-	// Versions groups the proxies of the Gateway by what they have acknowledged.
+	// Versions groups the Gateway's proxies by their state and acknowledged index.
 	Versions []ProxyVersion `json:"versions"`
 }
 
 // ProxyVersion is a group of proxies that have the same state and have acknowledged the same index.
 type ProxyVersion struct {
 	Acked uint64 `json:"acked"`
-	State string `json:"state"` // as ProxyState returns it
+	State string `json:"state"` // a result of ProxyState
 	Why   string `json:"why,omitempty"`
 	// HasSubject means that these proxies have acknowledged the served version of the graph's subject.
 	HasSubject bool     `json:"hasSubject"`
 	Count      int      `json:"count"`
-	Proxies    []string `json:"proxies"` // the names of the first ones
+	Proxies    []string `json:"proxies"` // names of the proxies, truncated
 }
 
 // GraphRoute is a route in a Graph.
 type GraphRoute struct {
 	Route
-	Listeners []ListenerRef `json:"listeners"` // to which it is attached
+	Listeners []ListenerRef `json:"listeners"` // the listeners to which the route is attached
 	Rules     []GraphRule   `json:"rules"`
 	Policies  []GraphPolicy `json:"policies,omitempty"`
 }
@@ -70,14 +71,15 @@ type GraphRule struct {
 	Name     string       `json:"name,omitempty"`
 	Matches  []string     `json:"matches,omitempty"`  // in words, such as "GET PathPrefix /api, header x-beta = 1"
 	Filters  []string     `json:"filters,omitempty"`  // in words, such as "RequestHeaderModifier: set x-env = prod"
-	Backends []GraphShare `json:"backends,omitempty"` // none = a filter answers, or the proxies do with 500
+	Backends []GraphShare `json:"backends,omitempty"` // if empty, a filter responds or the proxies return 500
 	Problems []string     `json:"problems,omitempty"`
-	// Effective is set only for the subject of the graph, and for its first listeners that have any policy.
+	// Effective lists the policies in effect at each listener. It is set only for the subject of the graph, and only
+	// for the first few listeners that have a policy.
 	Effective []EffectivePolicies `json:"effective,omitempty"`
 }
 
-// EffectivePolicies apply to the requests of a rule at one listener: from the Gateway's to the rule's, and then those
-// of the backends.
+// EffectivePolicies lists the policies that apply to a rule's requests at one listener. They are ordered by target,
+// from the Gateway down to the rule, followed by the policies of the backends.
 type EffectivePolicies struct {
 	ListenerRef
 	Policies []explain.Policy `json:"policies"`
@@ -94,21 +96,22 @@ type GraphBackend struct {
 	ID string `json:"id"` // "Kind namespace/name:port"
 	explain.Backend
 	Problem   string        `json:"problem,omitempty"` // why requests to it fail
-	Unused    bool          `json:"unused,omitempty"`  // a policy closes the rule, so its endpoints are unknown
-	Addresses []string      `json:"addresses"`         // of the first endpoints, as host:port
+	Unused    bool          `json:"unused,omitempty"`  // the rule fails closed, so the endpoints are unknown
+	Addresses []string      `json:"addresses"`         // host:port of the endpoints, truncated
 	Policies  []GraphPolicy `json:"policies,omitempty"`
 }
 
 // GraphPolicy is a policy that applies to a part of a Graph.
 type GraphPolicy struct {
 	explain.Policy
-	Conditions []Condition `json:"conditions,omitempty"` // of its first ancestor with a problem, or else of its first
+	// Conditions are taken from the policy's first ancestor that has a problem, or else from its first ancestor.
+	Conditions []Condition `json:"conditions,omitempty"`
 }
 
 // RouteKinds are the kinds of routes.
 var RouteKinds = []string{"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"}
 
-// GraphQuery names the subject of a Graph: the parameters of GET /v1/graph. All of them are required.
+// GraphQuery holds the parameters of GET /v1/graph, which name the subject of a Graph. All fields are required.
 type GraphQuery Ref
 
 // Encode returns the query as URL parameters.
@@ -116,7 +119,7 @@ func (q GraphQuery) Encode() string {
 	return url.Values{"cluster": {q.Cluster}, "kind": {q.Kind}, "namespace": {q.Namespace}, "name": {q.Name}}.Encode()
 }
 
-// ParseGraphQuery is the inverse of Encode. Its errors are for the author of the request.
+// ParseGraphQuery is the inverse of Encode. Its errors are meant for the client.
 func ParseGraphQuery(parameters string) (GraphQuery, error) {
 	v, err := url.ParseQuery(parameters)
 	if err != nil {

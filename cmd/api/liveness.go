@@ -5,28 +5,29 @@ import (
 	"time"
 )
 
-// Liveness says whether and when the proxies ran a change. Only the leader knows that, of the changes since it leads.
+// Liveness reports whether and when a change went live on the proxies. Only the leader knows this, and only for changes
+// made since it became the leader.
 type Liveness struct {
 	State   string    `json:"state"`             // one of the constants below
-	Proxies Count     `json:"proxies,omitzero"`  // those that have acknowledged it, of those that had to
-	Time    time.Time `json:"time,omitzero"`     // of the last ACK, by the leader's clock; only if it is live
-	Seconds float64   `json:"seconds,omitempty"` // the sum of Stages; only if it is live
-	Stages  []Stage   `json:"stages,omitempty"`  // those that have ended and were measured, in their order
-	Reason  string    `json:"reason,omitempty"`  // why it was rejected, or why its state is unknown
+	Proxies Count     `json:"proxies,omitzero"`  // proxies that have ACKed the change, out of all that need to
+	Time    time.Time `json:"time,omitzero"`     // time of the last ACK, by the leader's clock; set only if live
+	Seconds float64   `json:"seconds,omitempty"` // the sum of Stages; set only if live
+	Stages  []Stage   `json:"stages,omitempty"`  // the finished stages that were measured, in order
+	Reason  string    `json:"reason,omitempty"`  // why the change was rejected, or why its state is unknown
 }
 
 // The values of Liveness.State.
 const (
 	ChangeLive      = "Live"
-	ChangeWaiting   = "Waiting" // for the ACK of a proxy
+	ChangeWaiting   = "Waiting" // a proxy has not ACKed the change yet
 	ChangeRejected  = "Rejected"
-	ChangeNoProxies = "NoProxies"   // its Gateways had none
-	ChangeNotSent   = "NothingSent" // it left the configuration of all proxies as it was
-	ChangeGlobal    = "Global"      // it is one of a global policy, whose status follows its rollout
+	ChangeNoProxies = "NoProxies"   // the affected Gateways had no proxies
+	ChangeNotSent   = "NothingSent" // the change did not alter any proxy's configuration
+	ChangeGlobal    = "Global"      // a global policy changed; the policy's status tracks the rollout
 	ChangeUnknown   = "Unknown"
 )
 
-// Stage is a part of the way from a member cluster to the proxies.
+// Stage is one step in the propagation of a change from a member cluster to the proxies.
 type Stage struct {
 	Name    string  `json:"name"` // one of the constants below
 	Seconds float64 `json:"seconds"`
@@ -34,13 +35,13 @@ type Stage struct {
 
 // The values of Stage.Name.
 const (
-	StageCompile  = "compile"  // from the event of the member cluster to the proposal
-	StageCommit   = "commit"   // until the leader takes the committed entry from its store
-	StageAssemble = "assemble" // until it has handed the resources to its xDS server
-	StageAck      = "ack"      // until it has the report of the last proxy's ACK
+	StageCompile  = "compile"  // from the member cluster's watch event to the Raft proposal
+	StageCommit   = "commit"   // until the leader reads the committed entry from its store
+	StageAssemble = "assemble" // until the leader has handed the resources to its xDS server
+	StageAck      = "ack"      // until the leader learns of the last proxy's ACK
 )
 
-// String returns the text of the column LIVE. It is empty for nil.
+// String returns the text for the LIVE column of the CLI's tables. It returns "" if l is nil.
 func (l *Liveness) String() string {
 	if l == nil {
 		return ""

@@ -11,16 +11,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Overview is the response to GET /v1/overview: the state of all member clusters, or of one. Its size does not depend
-// on the number of routes. Lists have what is wrong first, and each "more" field counts what is left out.
+// Overview is the response to GET /v1/overview. It summarizes the state of one member cluster or of all clusters. Its
+// size does not depend on the number of routes. Its lists are truncated, and items with problems come first. Each More
+// field counts the omitted items.
 type Overview struct {
 	Index  uint64       `json:"index"`
 	Time   time.Time    `json:"time"`
-	Leader string       `json:"leader"`           // "" = none
+	Leader string       `json:"leader"`           // empty if there is no leader
 	Notice string       `json:"notice,omitempty"` // why the answer may be incomplete or out of date
 	Edge   *EdgeReplica `json:"edgeReplica,omitempty"`
 
-	// These count in all clusters, whatever the query selects: see Totals.
+	// The following counts cover all clusters, regardless of the query. See Totals.
 	ClusterCount Count `json:"clusterCount"`
 	Gateways     Count `json:"gateways"`
 	Routes       Count `json:"routes"`
@@ -42,7 +43,7 @@ type Tally struct {
 	Warnings int `json:"warnings"`
 }
 
-// Add counts a finding of a severity.
+// Add counts one finding with the given severity.
 func (t *Tally) Add(severity string) {
 	if severity == SeverityError {
 		t.Errors++
@@ -54,26 +55,26 @@ func (t *Tally) Add(severity string) {
 // The severities of findings.
 const (
 	SeverityError   = "Error"   // requests fail, or changes do not take effect
-	SeverityWarning = "Warning" // it is temporary or intended, or it does not affect requests
+	SeverityWarning = "Warning" // the problem is temporary or intended, or does not affect requests
 
 	// Only conditions have these severities.
-	severityNotice = "Notice" // it is worth knowing, but no problem
+	severityNotice = "Notice" // worth knowing, but not a problem
 	severityNone   = "None"
 )
 
 // Finding is something that needs attention.
 type Finding struct {
 	Severity string `json:"severity"`
-	// Subject is an object, or has the kind Group, Replica, Cluster or Proxy.
+	// Subject is a Kubernetes object, or a part of Fleetgate with the kind Group, Replica, Cluster or Proxy.
 	Subject Ref    `json:"subject"`
 	Reason  string `json:"reason"` // CamelCase
 	Message string `json:"message"`
-	// Graph is the Gateway or route whose Graph shows it, nil = none.
+	// Graph names the Gateway or route whose graph shows the finding. It is nil if there is none.
 	Graph     *Ref     `json:"graph,omitempty"`
-	Hostnames []string `json:"hostnames,omitempty"` // the first ones of a route
+	Hostnames []string `json:"hostnames,omitempty"` // the route's hostnames, truncated
 
-	// Code says what is wrong where Reason is not exact, and Cause is the object that causes it. Both may be empty, and
-	// most are below format level 10.
+	// Code identifies the problem where Reason is too general, and Cause is the object that causes the problem. Both
+	// may be empty, and below format level 10 they usually are.
 	Code  string       `json:"code,omitempty"`
 	Cause record.Cause `json:"cause,omitzero"`
 }
@@ -87,30 +88,31 @@ func (f Finding) String() string {
 // ClusterSummary is a member cluster in an Overview.
 type ClusterSummary struct {
 	Name     string `json:"name"`
-	State    string `json:"state"`              // as MemberCluster.State returns it, or Unknown
-	Drained  int    `json:"drained,omitempty"`  // percent
-	Severity string `json:"severity,omitempty"` // of its state, "" = it is Synced
+	State    string `json:"state"`              // a result of MemberCluster.State, or Unknown
+	Drained  int    `json:"drained,omitempty"`  // drain percentage
+	Severity string `json:"severity,omitempty"` // severity of State; empty if Synced
 	Tally
 	Proxies      Count            `json:"proxies"`
 	Gateways     []GatewaySummary `json:"gateways"`
 	MoreGateways int              `json:"moreGateways,omitempty"`
 }
 
-// GatewaySummary is a Gateway in an Overview. It counts the findings about the Gateway and about what it serves.
+// GatewaySummary is a Gateway in an Overview. Its Tally counts the findings about the Gateway and about the objects
+// that it serves.
 type GatewaySummary struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	Tally
 	Routes  int   `json:"routes"`
-	Proxies Count `json:"proxies"` // the good ones are current
+	Proxies Count `json:"proxies"` // Good counts the up-to-date proxies
 }
 
-// OverviewQuery is the parameters of GET /v1/overview.
+// OverviewQuery holds the parameters of GET /v1/overview.
 type OverviewQuery struct {
-	Cluster string // "" = all
+	Cluster string // empty for all clusters
 }
 
-// ParseOverviewQuery reads an OverviewQuery. Its errors are for the author of the request.
+// ParseOverviewQuery parses an OverviewQuery. Its errors are meant for the client.
 func ParseOverviewQuery(parameters string) (OverviewQuery, error) {
 	v, err := url.ParseQuery(parameters)
 	if err != nil {
@@ -119,7 +121,7 @@ func ParseOverviewQuery(parameters string) (OverviewQuery, error) {
 	return OverviewQuery{Cluster: v.Get("cluster")}, nil
 }
 
-// State returns in one word whether the changes of a cluster take effect: Synced, or else why not.
+// State returns Synced if changes in the cluster take effect, and otherwise a one-word reason why they do not.
 func (c MemberCluster) State() string {
 	disconnected := false
 	for _, r := range c.Replicas {
@@ -138,7 +140,7 @@ func (c MemberCluster) State() string {
 	return "Synced"
 }
 
-// StateSeverity returns the severity of the state of a cluster, "" = it is Synced.
+// StateSeverity returns the severity of the cluster's state, or "" if the cluster is Synced.
 func (c MemberCluster) StateSeverity() string {
 	if state := c.State(); state != "Synced" {
 		return errorIf(state != "Paused")
@@ -146,8 +148,8 @@ func (c MemberCluster) StateSeverity() string {
 	return ""
 }
 
-// Findings returns what Summarize finds about the group, the member clusters, the Gateways and the proxies of a view,
-// each with its subject.
+// Findings returns the problems of the view's group, member clusters, Gateways and proxies. Summarize reports the same
+// problems as text, but here each has its subject.
 func (v View) Findings() []Finding {
 	out := v.groupFindings()
 	for _, c := range v.Clusters {
@@ -208,7 +210,7 @@ func (v View) groupFindings() (out []Finding) {
 		add(true, "Group", "", "LeaderSilent", v.Notice)
 	}
 	for _, r := range v.Replicas {
-		if !r.Live && r.Trouble == "" && v.Knowledge.IsLeader { // others get no heartbeats
+		if !r.Live && r.Trouble == "" && v.Knowledge.IsLeader { // Only the leader receives heartbeats.
 			add(false, "Replica", r.ID, "Unreachable", "it does not answer"+inParentheses(since(r.LastHeard)))
 		}
 		if r.Trouble != "" {
@@ -261,28 +263,30 @@ func (g Gateway) findings() (out []Finding) {
 
 // SearchResult is the response to GET /v1/search.
 type SearchResult struct {
-	Hits []Hit `json:"hits"` // the best matches first, and among equal ones those with a finding
+	Hits []Hit `json:"hits"` // best matches first; among equal matches, hits with a finding first
 	More int   `json:"more,omitempty"`
 }
 
 // Hit is a route or a Gateway that a search found.
 type Hit struct {
 	Ref
-	Hostname string `json:"hostname"` // the one that matches best, "" = any
-	// Match is Exact, Wildcard (Hostname covers the text), Partial, Name (of the object) or AnyHost.
+	Hostname string `json:"hostname"` // the best-matching hostname; empty means any host
+	// Match is the kind of match: Exact, Wildcard (Hostname covers the search text), Partial, Name (the object's name
+	// matches) or AnyHost.
 	Match    string   `json:"match"`
-	Gateways []string `json:"gateways,omitempty"` // of a route, as namespace/name
+	Gateways []string `json:"gateways,omitempty"` // the route's Gateways, as namespace/name
 	Finding  *Finding `json:"finding,omitempty"`
 }
 
-// SearchQuery is the parameters of GET /v1/search.
+// SearchQuery holds the parameters of GET /v1/search.
 type SearchQuery struct {
 	Text string // a hostname or a part of one, in lower case; * stands for any characters
 }
 
-// ParseSearchQuery reads a SearchQuery. It takes the host of a URL. Its errors are for the author of the request.
+// ParseSearchQuery parses a SearchQuery. If the search text is a URL, only its host is used. Its errors are meant for
+// the client.
 func ParseSearchQuery(parameters string) (SearchQuery, error) {
-	const longest = 253 // of a DNS name
+	const longest = 253 // maximum length of a DNS name
 	v, err := url.ParseQuery(parameters)
 	if err != nil {
 		return SearchQuery{}, fmt.Errorf("the parameters cannot be read: %w", err)

@@ -8,21 +8,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Position is the place in a view at which a page ends. The zero value is the view's beginning.
+// Position marks where a page ends in a paginated view. The zero value is the beginning of the view.
 type Position struct {
-	List int // which of the view's lists, from 1
+	List int // number of the list within the view, starting at 1
 	Key  record.Key
 }
 
-// Token returns the position as View.Continue has it. Clients must treat it as opaque.
+// Token encodes the position for View.Continue. Clients must treat the token as opaque.
 func (p Position) Token() string {
-	b, _ := json.Marshal(p) // it has only numbers and strings
+	b, _ := json.Marshal(p) // cannot fail: p has only numbers and strings
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
 var errToken = errors.New("continue: want the token that came with the previous page")
 
-// ParsePosition is the inverse of Token. "" is the beginning.
+// ParsePosition is the inverse of Token. An empty token means the beginning of the view.
 func ParsePosition(token string) (p Position, err error) {
 	if token == "" {
 		return p, nil

@@ -5,18 +5,22 @@ import (
 	"strings"
 )
 
-// Rollout is the state of a member cluster whose fleets do not all run the release of the installation yet.
+// Rollout is the state of a member cluster in which some fleets do not run the installation's release yet.
 type Rollout struct {
-	// Rolling, Stopped (a fleet does not become ready), Waiting (for the replicas, or for a cluster that cannot be read),
-	// Queued (another cluster has its turn), Paused
+	// State is one of:
+	//   - Rolling
+	//   - Stopped: a fleet does not become ready
+	//   - Waiting: the rollout waits for the replicas, or for a cluster that cannot be read
+	//   - Queued: another cluster is being updated first
+	//   - Paused
 	State   string `json:"state"`
-	Image   string `json:"image"`             // of the installation
-	Fleets  int    `json:"fleets"`            // that are still to be updated, or to become ready
+	Image   string `json:"image"`             // the installation's image
+	Fleets  int    `json:"fleets"`            // number of fleets that are not updated or not ready yet
 	Gateway string `json:"gateway,omitempty"` // namespace/name of the fleet that is Rolling or Stopped
 	Message string `json:"message"`           // ends with the remedy, if one is needed
 }
 
-// RolloutQueued is the state of a cluster that only waits for its turn.
+// RolloutQueued is the state of a cluster that waits only for other clusters to be updated first.
 const RolloutQueued = "Queued"
 
 // String describes a rollout in one line.
@@ -24,7 +28,7 @@ func (r Rollout) String() string {
 	return oneLine(fmt.Sprintf("rollout of %s: %s: %s", r.Image, r.State, r.Message))
 }
 
-// rollouts reports unfinished rollouts of Envoys. The clusters that only wait for their turn share one finding.
+// rollouts adds findings for unfinished Envoy rollouts to the summary. All queued clusters share one finding.
 func (s *summary) rollouts(v View) {
 	var queued []string
 	for _, c := range v.Clusters {

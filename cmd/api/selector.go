@@ -8,7 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Select removes the objects whose labels do not match a selector. labelsOf returns false if an object is unknown.
+// Select removes from the view the objects whose labels do not match a selector. labelsOf returns an object's labels,
+// or false if they are unknown.
 func (v *View) Select(selector string, labelsOf func(cluster, kind, namespace, name string) (map[string]string, bool)) {
 	parsed, err := labels.Parse(selector)
 	if err != nil || selector == "" {

@@ -8,16 +8,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Totals counts what a view has. Status and Overview both take their numbers from it.
+// Totals counts the items in a view. Status and Overview both take their numbers from it.
 type Totals struct {
-	Clusters     Count // the good ones are synced
-	Replicas     Count // live, and not behind
-	Gateways     Count // programmed
-	ListenerSets Count // live with all their listeners
-	Routes       Count // live; a route counts once for each parent
-	Policies     Count // live at all their ancestors; one without any does not count
-	Proxies      Count // current; those that a Gateway waits for count, even if they have never connected
-	// Fleets has the proxies of each fleet.
+	Clusters     Count // good if synced
+	Replicas     Count // good if live and not behind
+	Gateways     Count // good if programmed
+	ListenerSets Count // good if live with all listeners
+	Routes       Count // good if live; a route counts once per parent
+	Policies     Count // good if live at all ancestors; a policy without ancestors is not counted
+	Proxies      Count // good if current; includes expected proxies that have never connected
+	// Fleets holds the proxy count of each fleet.
 	Fleets map[string]Count
 }
 
@@ -45,7 +45,8 @@ func (v View) Totals() Totals {
 	return t
 }
 
-// countClusters includes the clusters that are known only by their Gateways, as on a replica that does not lead.
+// countClusters counts the member clusters. It includes clusters that are known only from their Gateways, as happens on
+// a replica that is not the leader.
 func (v View) countClusters() (n Count) {
 	known := map[string]bool{}
 	for _, c := range v.Clusters {
@@ -64,7 +65,7 @@ func (v View) countRoutes() Count {
 	}
 	n := Count{Good: v.LiveRoutes, Total: v.LiveRoutes}
 	for _, r := range v.Routes {
-		for _, p := range r.Parents { // a route whose listener is not served lacks the condition
+		for _, p := range r.Parents { // A route whose listener is not served has no Programmed condition.
 			served := p.Controller != "" || FindCondition(p.Conditions, ConditionProgrammed).Status == "True"
 			n.add(served && FirstBad(p.Conditions) == nil)
 		}
@@ -80,7 +81,7 @@ func (v View) countProxies() map[string]Count {
 		n.add(state == "Current")
 		fleets[p.Fleet] = n
 	}
-	if v.Edge != nil { // it answers only for its own proxies
+	if v.Edge != nil { // An edge replica reports only its own proxies.
 		return fleets
 	}
 	for _, g := range v.Gateways {

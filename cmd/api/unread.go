@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// Unread returns why changes in a member cluster do not take effect, "" = they do. What the leader reports counts,
-// since it speaks for the replica that compares statuses with the objects: see MemberCluster.Writer.
+// Unread returns why changes in a member cluster do not take effect, or "" if they do. It uses the leader's report,
+// because the leader reports on behalf of the replica that compares statuses with the objects. See
+// MemberCluster.Writer.
 func (v *View) Unread(c MemberCluster) string {
 	readers := c.Readers()
 	i := slices.IndexFunc(readers, func(r ClusterReplica) bool { return r.Replica == v.Leader })

@@ -8,8 +8,8 @@ import (
 	"net/http"
 )
 
-// Stream is like Change, for bodies that do not fit in memory. send writes the request, once for each replica that is
-// tried. The caller closes the response.
+// Stream is like Change, but for bodies that do not fit in memory. It calls send to write the request body, once for
+// each replica that it tries. The caller must close the returned response body.
 func (c *Client) Stream(ctx context.Context, page, contentType string, send func(io.Writer) error) (io.ReadCloser,
 	error) {
 	client, err := c.connect(ctx)
@@ -50,6 +50,6 @@ func post(ctx context.Context, client *http.Client, url string, header http.Head
 		return nil, fmt.Errorf("asking %s: %w", url, err)
 	}
 	req.Header = header
-	go func() { _ = w.CloseWithError(send(w)) }() // ends at the latest when Do closes the body
+	go func() { _ = w.CloseWithError(send(w)) }() // The goroutine ends at the latest when Do closes the body.
 	return client.Do(req)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// startAgent runs the agent of the Envoy in a directory, as the program in a pod does, and adds it to the Envoy's
-// bootstrap. It also returns the variables for that Envoy.
+// startAgent starts the agent for the Envoy that runs in dir, as `fleetgate proxy run` does in a pod, and adds the
+// agent to the Envoy's bootstrap. It also returns the environment variables for that Envoy.
 func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (env []string, stop func(), _ error) {
 	log, err := os.OpenFile(filepath.Join(dir, "agent.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -24,7 +24,7 @@ func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (env []
 		return nil, nil, errors.Join(err, log.Close())
 	}
 	c.Agent, c.AgentCluster = a.Socket, agent.Cluster
-	own := *c // Envoy's paths are relative to its directory
+	own := *c // Copy the config, because its paths are relative to Envoy's directory.
 	own.CertFile, own.KeyFile = filepath.Join(dir, c.CertFile), filepath.Join(dir, c.KeyFile)
 	ctx, cancel := context.WithCancel(ctx)
 	go a.Follow(ctx, own)
@@ -34,7 +34,7 @@ func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (env []
 	}, nil
 }
 
-// stopAgents must be called once the fleet's Envoys do not run.
+// stopAgents stops the fleet's agents. It must be called after the fleet's Envoys have stopped.
 func (f *fleet) stopAgents() {
 	for _, stop := range f.agents {
 		stop()

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Layout locates the files of a state directory that a backup contains, and that a restore writes.
+// Layout is the path of a state directory. Its methods locate the files that a backup contains and a restore writes.
 type Layout string
 
-// KeyFile returns the file of one of the group's keys.
+// KeyFile returns the path of the file that holds the named key of the group.
 func (l Layout) KeyFile(name string) string {
 	if strings.HasPrefix(name, "seal") {
 		return filepath.Join(string(l), name)
@@ -17,7 +17,7 @@ func (l Layout) KeyFile(name string) string {
 	return filepath.Join(string(l), "pki", name)
 }
 
-// KeyFiles returns the files of all keys of the group.
+// KeyFiles returns the paths of all of the group's key files.
 func (l Layout) KeyFiles() (files []string, err error) {
 	for _, dir := range []string{filepath.Clean(string(l)), filepath.Join(string(l), "pki")} {
 		entries, err := os.ReadDir(dir)
@@ -33,7 +33,7 @@ func (l Layout) KeyFiles() (files []string, err error) {
 	return files, nil
 }
 
-// Marker returns the file with the group's ID.
+// Marker returns the path of the file that holds the group's ID.
 func (l Layout) Marker() string { return filepath.Join(string(l), "founded") }
 
 // DataDir returns the data directory of the first replica.

@@ -15,8 +15,8 @@ import (
 // ExampleDir is the directory, below the working directory, that the example is written to.
 const ExampleDir = "fleetgate-example"
 
-// UseExample makes the example the only directory of manifests. In the root of the repository, that is the one in
-// deploy/examples. Elsewhere it is ExampleDir, which Run creates if it does not exist.
+// UseExample makes the example the only manifest directory. In the root of the repository, it uses deploy/examples/dev.
+// Elsewhere it uses ExampleDir, which Run creates if it does not exist.
 func (o *Options) UseExample() {
 	dir := filepath.Join("deploy", "examples", "dev")
 	if !fileExists(dir) {
@@ -27,8 +27,8 @@ func (o *Options) UseExample() {
 	o.Manifests = []string{dir}
 }
 
-// writeExample creates a directory with the example's manifests. The directory appears only when it is complete,
-// because later runs leave it as it is: they must not undo an edit, nor bring back a deleted file.
+// writeExample creates a directory with the example's manifests. It creates the directory atomically, because later
+// runs never touch an existing directory: they must not undo an edit or restore a deleted file.
 func writeExample(dir string) error {
 	files, err := fs.Glob(deploy.Example, "examples/dev/*")
 	if err != nil {
@@ -38,7 +38,7 @@ func writeExample(dir string) error {
 	if err != nil {
 		return fmt.Errorf("writing the example: %w; run this in a directory that you may write, or set --dir", err)
 	}
-	defer func() { _ = os.RemoveAll(fresh) }() // nothing is left after the rename
+	defer func() { _ = os.RemoveAll(fresh) }() // does nothing after a successful rename
 	for _, file := range files {
 		content, err := deploy.Example.ReadFile(file)
 		if err == nil {
@@ -54,7 +54,8 @@ func writeExample(dir string) error {
 	return atomicfile.Rename(fresh, dir)
 }
 
-// loginHints returns the commands that try the example's login and limit, if a directory has them unchanged.
+// loginHints returns curl commands that demonstrate the example's authentication and rate limit. It returns nil unless
+// dir has the example's private.yaml unchanged.
 func loginHints(dir, url string) []string {
 	const file = "private.yaml"
 	have, err := os.ReadFile(filepath.Join(dir, file))

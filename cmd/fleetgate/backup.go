@@ -54,17 +54,18 @@ func newBackupCommand(a *replicaClient) *cobra.Command {
 	fs.BoolVar(&o.stale, "stale", false, "accept the state of a replica that has no leader, and may lack changes")
 	fs.DurationVar(&o.timeout, "timeout", 10*time.Minute, "how long the backup may take")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM) // to delete the partial file
+		// Catch signals, so that the partial file is deleted.
+		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
-		ctx, cancel := limited(ctx, o.timeout)
+		ctx, cancel := withOptionalTimeout(ctx, o.timeout)
 		defer cancel()
 		return o.run(ctx, a, args[0])
 	}
 	return withDryRun(&a.dryRun, cmd)
 }
 
-// limited returns a context that ends after a timeout; 0 = never.
-func limited(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+// withOptionalTimeout is like context.WithTimeout, but a timeout of 0 means no timeout.
+func withOptionalTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if timeout == 0 {
 		return context.WithCancel(ctx)
 	}
@@ -72,7 +73,7 @@ func limited(ctx context.Context, timeout time.Duration) (context.Context, conte
 }
 
 func (o backupOptions) run(ctx context.Context, a *replicaClient, target string) error {
-	lock, err := backup.NewLock(o.passphraseFile, o.recipients, o.recipientsFile)
+	lock, err := backup.NewEncrypter(o.passphraseFile, o.recipients, o.recipientsFile)
 	if err != nil {
 		return usageError{err}
 	}
@@ -108,7 +109,7 @@ func (o backupOptions) run(ctx context.Context, a *replicaClient, target string)
 	return nil
 }
 
-// copyBackup copies and verifies an archive. It adds keys unless the archive has its own.
+// copyBackup copies and verifies a backup archive. It adds the given keys if the archive has none.
 func copyBackup(w, notices io.Writer, archive io.Reader, keys map[string][]byte) error {
 	return backup.Read(archive, func(h backup.Header, store io.Reader, size int64) error {
 		if len(h.Keys) == 0 {
@@ -122,7 +123,7 @@ func copyBackup(w, notices io.Writer, archive io.Reader, keys map[string][]byte)
 	})
 }
 
-// backupFile returns the file that an argument stands for; "" = standard output.
+// backupFile returns the output file for the command's argument, or "" for standard output.
 func backupFile(t terminal, target string) (string, error) {
 	if target == "-" {
 		if f, ok := escape.Exact(t.out).(*os.File); ok && isDevice(f) {
@@ -138,7 +139,7 @@ func backupFile(t terminal, target string) (string, error) {
 		return filepath.Join(target, t.now().UTC().Format("fleetgate-20060102-150405.backup")), nil
 	case err == nil && !info.Mode().IsRegular():
 		return "", fmt.Errorf("%s is not a regular file: use - for standard output", target)
-	case err == nil && info.Size() > 0 && !isBackup(target): // it may be the passphrase
+	case err == nil && info.Size() > 0 && !isBackup(target): // It might be the passphrase file.
 		return "", fmt.Errorf("%s exists, and is not a backup: choose another name, or delete it", target)
 	}
 	if _, err := os.Stat(filepath.Dir(target)); err != nil {
@@ -161,8 +162,8 @@ func isDevice(f *os.File) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// localKeys reads the key files that the flags name. For a state directory, it also points a at its replicas, unless
-// --server names others.
+// localKeys reads the key files that the flags name. For a state directory, it also points the client at that
+// directory's replicas, unless --server is set.
 func (o backupOptions) localKeys(a *replicaClient) (keys map[string][]byte, err error) {
 	if o.keysDir != "" && o.state != "" || a.remote() && o.keysDir+o.state != "" {
 		return nil, errors.New("use only one of --keys-dir, --state and a cluster, whose replicas send their keys")

@@ -41,18 +41,18 @@ func newBundleCommand(a *replicaClient) *cobra.Command {
 			return usageError{fmt.Errorf("--gateways %d: want a number that is not negative", gateways)}
 		}
 		if !cmd.Flags().Changed("timeout") {
-			a.group.Timeout *= 4 // the answers are larger than those for other commands
+			a.group.Timeout *= 4 // The responses are larger than for other commands.
 		}
 		file := append(args, ".")[0]
 		if info, err := os.Stat(file); err == nil && info.IsDir() {
 			file = filepath.Join(file, "fleetgate-bundle-"+a.now().UTC().Format("20060102T150405Z")+".tar.gz")
 		}
-		return a.writeBundle(a.collect(cmd.Context(), state, gateways), file)
+		return a.writeBundle(a.collectBundle(cmd.Context(), state, gateways), file)
 	}
 	return cmd
 }
 
-func (a *replicaClient) collect(ctx context.Context, state string, gateways int) *bundle.Bundle {
+func (a *replicaClient) collectBundle(ctx context.Context, state string, gateways int) *bundle.Bundle {
 	b, replicas := &bundle.Bundle{}, map[string]*client.Client{}
 	if state == "" && a.server == "" && !a.remote() {
 		if _, err := os.Stat(dev.DefaultState); err == nil {

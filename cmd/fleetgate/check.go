@@ -20,10 +20,10 @@ import (
 // checkList is the output of `fleetgate check -o json`.
 type checkList struct {
 	APIVersion string           `json:"apiVersion"`
-	Kind       string           `json:"kind"`   // CheckList
-	Before     string           `json:"before"` // installation or upgrade
+	Kind       string           `json:"kind"`   // always "CheckList"
+	Before     string           `json:"before"` // "installation" or "upgrade"
 	Items      []api.CheckPoint `json:"items"`
-	// Changes come with `fleetgate upgrade finish`.
+	// Changes lists the changes in behaviour that `fleetgate upgrade finish` will activate.
 	Changes []api.ComingChange `json:"changes,omitempty"`
 }
 
@@ -45,7 +45,7 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 	cmd.Flags().StringVar(&storageClass, "storage-class", "",
 		"StorageClass that the replicas are to use (default: the cluster's default)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		found, err := a.check(cmd.Context(), storageClass)
+		found, err := a.runPreflightChecks(cmd.Context(), storageClass)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-func (a *replicaClient) check(ctx context.Context, storageClass string) (checkList, error) {
+func (a *replicaClient) runPreflightChecks(ctx context.Context, storageClass string) (checkList, error) {
 	found := checkList{APIVersion: api.Version, Kind: "CheckList", Before: "installation"}
 	a.prefersCluster = a.tokenFile == ""
 	if a.hasKubeconfig() {
@@ -74,7 +74,7 @@ func (a *replicaClient) check(ctx context.Context, storageClass string) (checkLi
 		}
 		points, installed := person.Preflight(ctx, a.locate(ctx).Namespace, storageClass)
 		for _, p := range points {
-			found.Items = append(found.Items, checkPoint(p.What, p.OK, p.Detail, p.Remedy))
+			found.Items = append(found.Items, newCheckPoint(p.What, p.OK, p.Detail, p.Remedy))
 		}
 		if !installed {
 			return found, nil
@@ -86,34 +86,35 @@ func (a *replicaClient) check(ctx context.Context, storageClass string) (checkLi
 		return found, err
 	}
 	if err != nil {
-		found.Items = append(found.Items, checkPoint("replicas", false, err.Error(), "get them to answer"))
+		found.Items = append(found.Items, newCheckPoint("replicas", false, err.Error(), "get them to answer"))
 		return found, nil
 	}
-	found.Changes, err = a.comingChanges(ctx, v.Format, searchTimeout)
+	found.Changes, err = a.fetchUpgradeChanges(ctx, v.Format, upgradeChangesTimeout)
 	found.Items = append(found.Items, checkReplicas(v), checkLevel(v), checkMembers(v), checkProxies(v),
 		a.checkKeys(ctx), checkChanges(found.Changes, err))
 	return found, nil
 }
 
-func checkPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
+func newCheckPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
 	if ok {
 		remedy = ""
 	}
 	return api.CheckPoint{What: what, OK: ok, Detail: detail, Remedy: remedy}
 }
 
-// checkWithout returns a point that fails if there are problems, and then names the first ones.
-func checkWithout(what string, problems []string, fine, remedy string) api.CheckPoint {
+// checkNoProblems returns a check result that passes if there are no problems. A failed result lists the first three
+// problems.
+func checkNoProblems(what string, problems []string, fine, remedy string) api.CheckPoint {
 	if len(problems) == 0 {
-		return checkPoint(what, true, fine, "")
+		return newCheckPoint(what, true, fine, "")
 	}
 	if more := len(problems) - 3; more > 0 {
 		problems = append(problems[:3], fmt.Sprintf("and %d more", more))
 	}
-	return checkPoint(what, false, strings.Join(problems, "; "), remedy)
+	return newCheckPoint(what, false, strings.Join(problems, "; "), remedy)
 }
 
-// checkReplicas checks that the group can lose one replica after another.
+// checkReplicas checks that the group can survive a rolling restart of its replicas.
 func checkReplicas(v api.View) api.CheckPoint {
 	var problems, versions []string
 	if v.Leader == "" || v.Notice != "" {
@@ -126,18 +127,18 @@ func checkReplicas(v api.View) api.CheckPoint {
 		}
 	}
 	slices.Sort(versions)
-	return checkWithout("replicas", problems, fmt.Sprintf("%d of %[1]d are live, with %s; this program is %s",
+	return checkNoProblems("replicas", problems, fmt.Sprintf("%d of %[1]d are live, with %s; this program is %s",
 		len(v.Replicas), strings.Join(slices.Compact(versions), " and "), api.BuildVersion()),
 		"start them, or remove those that are gone: see fleetgate replica list")
 }
 
-// checkLevel checks that this release can read what the group has written.
+// checkLevel checks that this release supports the group's format level.
 func checkLevel(v api.View) api.CheckPoint {
 	if v.Format == nil {
-		return checkPoint("format level", true, "1, of a release without levels; if that is ff09fa4, all replicas "+
+		return newCheckPoint("format level", true, "1, of a release without levels; if that is ff09fa4, all replicas "+
 			"must restart at once, as the manual describes", "")
 	}
-	return checkPoint("format level", v.Format.Level <= format.Newest,
+	return newCheckPoint("format level", v.Format.Level <= format.Newest,
 		fmt.Sprintf("%d; this release supports up to %d", v.Format.Level, format.Newest),
 		"use a later release, or restore a backup from before the last upgrade")
 }
@@ -152,11 +153,12 @@ func checkMembers(v api.View) api.CheckPoint {
 			problems = append(problems, c.Name+" has not finished the rollout of "+c.Rollout.Image)
 		}
 	}
-	return checkWithout("member clusters", problems, fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
+	return checkNoProblems("member clusters", problems, fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
 		"see fleetgate cluster list")
 }
 
-// checkProxies checks that connected proxies have their configuration. A new Envoy has no earlier one to keep.
+// checkProxies checks that no connected proxy rejects its configuration. A restarted Envoy would have no earlier
+// configuration to fall back on.
 func checkProxies(v api.View) api.CheckPoint {
 	var problems []string
 	for _, p := range v.Proxies {
@@ -164,14 +166,14 @@ func checkProxies(v api.View) api.CheckPoint {
 			problems = append(problems, p.Name()+" rejects a part of its configuration")
 		}
 	}
-	return checkWithout("proxies", problems, "none rejects its configuration", "see fleetgate proxy show NAME")
+	return checkNoProblems("proxies", problems, "none rejects its configuration", "see fleetgate proxy show NAME")
 }
 
 func (a *replicaClient) checkKeys(ctx context.Context) api.CheckPoint {
 	var keys []api.Key
 	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {
-		earlier := errors.Is(err, client.ErrUnknownCommand) // Such a release rotates none.
-		return checkPoint("keys", earlier, err.Error(), "see fleetgate keys list")
+		earlier := errors.Is(err, client.ErrUnknownCommand) // A release without this endpoint never rotates keys.
+		return newCheckPoint("keys", earlier, err.Error(), "see fleetgate keys list")
 	}
 	var problems []string
 	for _, k := range keys {
@@ -179,5 +181,6 @@ func (a *replicaClient) checkKeys(ctx context.Context) api.CheckPoint {
 			problems = append(problems, k.Name+" is being rotated")
 		}
 	}
-	return checkWithout("keys", problems, "none is being rotated", "wait until that has ended: see fleetgate keys list")
+	return checkNoProblems("keys", problems, "none is being rotated",
+		"wait until that has ended: see fleetgate keys list")
 }

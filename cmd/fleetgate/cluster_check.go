@@ -39,7 +39,8 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// markReleasedPermissions sets Permission in the checks of a replica of v0.4.0 or earlier, which sends only their text.
+// markReleasedPermissions sets the Permission field from each check's text. Replicas of v0.4.0 and earlier do not send
+// that field.
 func markReleasedPermissions(checks []api.CheckPoint) {
 	if slices.ContainsFunc(checks, func(p api.CheckPoint) bool { return p.Permission }) {
 		return
@@ -49,11 +50,11 @@ func markReleasedPermissions(checks []api.CheckPoint) {
 	}
 }
 
-// checkWidth is the number of columns that the table of checks fits into.
-const checkWidth = 120
+// checkTableWidth is the maximum width of the table of checks, in columns.
+const checkTableWidth = 120
 
-// checkTable returns a row for each check, which continues in further rows if its detail is long. The permissions that
-// are granted share one row.
+// checkTable returns a table with a row for each check. A long detail wraps onto further rows. All granted permissions
+// share one row.
 func checkTable(all []api.CheckPoint) *table.Table {
 	var points []api.CheckPoint
 	granted, rules, widest := 0, 0, len("permissions")
@@ -72,7 +73,8 @@ func checkTable(all []api.CheckPoint) *table.Table {
 		points = append(points, api.CheckPoint{What: "permissions", OK: true,
 			Detail: fmt.Sprintf("%d of %d rules are granted; -o yaml lists them", granted, rules)})
 	}
-	t, width := &table.Table{Head: []string{"CHECK", "RESULT", "DETAIL"}}, max(40, checkWidth-widest-len("   RESULT   "))
+	t := &table.Table{Head: []string{"CHECK", "RESULT", "DETAIL"}}
+	width := max(40, checkTableWidth-widest-len("   RESULT   "))
 	for _, p := range points {
 		result, lines := "ok", wrapped(p.Detail, width)
 		if !p.OK {
@@ -83,8 +85,8 @@ func checkTable(all []api.CheckPoint) *table.Table {
 	return t
 }
 
-// wrapped breaks a text into lines of at most width bytes. A longer word has a line of its own, and so has a
-// kubectl command that ends the text and does not fit, so that it can be copied.
+// wrapped breaks a message into lines of at most width bytes. A longer word gets a line of its own. A kubectl command
+// at the end of a long message also gets its own unbroken line, so that it can be copied.
 func wrapped(message string, width int) []string {
 	if before, command, found := strings.Cut(message, ": kubectl "); found && len(message) > width {
 		return append(wrapped(before+":", width), "kubectl "+command)

@@ -19,17 +19,17 @@ type drainFlags struct {
 	undo, wait     bool
 	timeout        time.Duration
 	format         string
-	tolerate       uint // requests a second
+	toleratedRate  uint // requests per second
 	allowUncounted bool
 }
 
 // drainReport is the output of `fleetgate cluster drain -o json`.
 type drainReport struct {
 	APIVersion string `json:"apiVersion"`
-	Kind       string `json:"kind"` // DrainReport
+	Kind       string `json:"kind"` // always "DrainReport"
 	api.DrainResult
-	DryRun bool         `json:"dryRun,omitempty"`
-	Wait   *drainWaited `json:"wait,omitempty"` // only with --wait
+	DryRun bool             `json:"dryRun,omitempty"`
+	Wait   *drainWaitResult `json:"wait,omitempty"` // only with --wait
 }
 
 // newClusterDrain returns `fleetgate cluster drain`.
@@ -51,7 +51,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs.BoolVar(&f.undo, "undo", false, "end the drain")
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
-	fs.UintVar(&f.tolerate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
+	fs.UintVar(&f.toleratedRate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
 	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait ignore the requests that cannot be counted")
 	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -62,7 +62,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 			return usageError{fmt.Errorf("--percent %d: want 1 to 100, or --undo to end the drain", f.percent)}
 		case f.timeout <= 0:
 			return usageError{fmt.Errorf("--timeout %s: want a positive duration", f.timeout)}
-		case !f.wait && (f.tolerate > 0 || f.allowUncounted):
+		case !f.wait && (f.toleratedRate > 0 || f.allowUncounted):
 			return usageError{errors.New("--tolerate and --allow-uncounted say when a wait ends: add --wait")}
 		case f.undo:
 			f.percent = 0
@@ -95,7 +95,8 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 	return err
 }
 
-// warnOfOtherDrains names the other clusters that are drained. They get requests back that no third one can take.
+// warnOfOtherDrains warns about other clusters that are also drained. Requests return to a drained cluster if no third
+// cluster can take them.
 func (a *replicaClient) warnOfOtherDrains(ctx context.Context, cluster string) {
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects})
 	if err != nil {
@@ -109,17 +110,18 @@ func (a *replicaClient) warnOfOtherDrains(ctx context.Context, cluster string) {
 	}
 }
 
-// requestDrain sends a request, or only tries it. Unlike change, it returns the answer of a dry run.
+// requestDrain sends a drain request, as a dry run if --dry-run is set. Unlike change, it also returns the response to
+// a dry run.
 func (a *replicaClient) requestDrain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainResult, error) {
 	const page = "/v1/clusters/drain"
 	if !a.dryRun {
 		return decodeAnswer[api.DrainResult](a.change(ctx, page, q))
 	}
-	tried, err := a.try(ctx, page, q)
+	tried, err := a.sendDryRun(ctx, page, q)
 	return decodeAnswer[api.DrainResult](tried.Answer, err)
 }
 
-// describeDrain returns what a drain does, and what it cannot move.
+// describeDrain describes the effect of a drain, and lists the traffic that it cannot move.
 func describeDrain(r api.DrainResult, dryRun bool) string {
 	is, end := "is", "\n"
 	if dryRun {
@@ -129,22 +131,22 @@ func describeDrain(r api.DrainResult, dryRun bool) string {
 		return fmt.Sprintf("%s %s no longer drained%s", escape.Line(r.Cluster), is, end)
 	}
 	return fmt.Sprintf("%s %s drained by %d%%%s", escape.Line(r.Cluster), is, r.Percent, end) +
-		namedList("It keeps the requests to these Services, which no other cluster in service can take:",
+		listWithHeading("It keeps the requests to these Services, which no other cluster in service can take:",
 			r.OnlyServices) +
-		namedList("Only its Gateways serve these hostnames:", r.OnlyHosts) +
-		namedList("It may be the only place for more, because:", r.Unknown)
+		listWithHeading("Only its Gateways serve these hostnames:", r.OnlyHosts) +
+		listWithHeading("It may be the only place for more, because:", r.Unknown)
 }
 
-// namedList returns a heading with the first names below it, or nothing if there are none.
-func namedList(heading string, names []string) string {
+// listWithHeading returns a heading followed by the first maxListedNames names, or "" if there are no names.
+func listWithHeading(heading string, names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
 	lines := []string{heading}
-	for _, name := range names[:min(len(names), maxLosses)] {
+	for _, name := range names[:min(len(names), maxListedNames)] {
 		lines = append(lines, escape.Line(name))
 	}
-	if more := len(names) - maxLosses; more > 0 {
+	if more := len(names) - maxListedNames; more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more, which -o json lists", more))
 	}
 	return strings.Join(lines, "\n  ") + "\n"

@@ -17,12 +17,12 @@ import (
 type drainChange func(n uint64, p *api.DrainProgress)
 
 // endOfWait returns the number of the sample with which a wait ends, or -1.
-func endOfWait(j drainJudge, change drainChange) int {
+func endOfWait(j drainEvaluator, change drainChange) int {
 	for n := range uint64(30) {
 		p := api.DrainProgress{Percent: 100, Proxies: api.Count{Good: 2, Total: 2}, Counting: 2,
 			Shares: map[int]api.DrainShare{0: {Requests: 1000 * n}}}
 		change(n, &p)
-		if j.next(drainSample{p, time.Unix(2*int64(n), 0)}).Reached {
+		if j.evaluate(drainSample{p, time.Unix(2*int64(n), 0)}).Reached {
 			return int(n)
 		}
 	}
@@ -67,8 +67,8 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 		"a partial drain":       {clients(50, 50, 99, 0), 1, 1},
 		"the end of the drain":  {clients(0, 50, 99, 4), 4, 4},
 	} {
-		strict := endOfWait(drainJudge{}, c.change)
-		lenient := endOfWait(drainJudge{tolerate: 1, allowUncounted: true}, c.change)
+		strict := endOfWait(drainEvaluator{}, c.change)
+		lenient := endOfWait(drainEvaluator{toleratedRate: 1, allowUncounted: true}, c.change)
 		if strict != c.strict || lenient != c.lenient {
 			t.Errorf("%s: the waits end with the samples %d and %d, want %d and %d", name, strict, lenient, c.strict,
 				c.lenient)
@@ -82,7 +82,7 @@ func TestRandomWaitsEndOnlyAfterAQuietTTL(t *testing.T) {
 	const ttl, seeds = 10, 2000
 	ended := 0
 	for seed := range uint64(seeds) {
-		random, judge := rand.New(rand.NewPCG(seed, 0)), drainJudge{}
+		random, judge := rand.New(rand.NewPCG(seed, 0)), drainEvaluator{}
 		sometimes := func() bool { return random.IntN(25) == 0 }
 		var served [2]uint64 // by proxy
 		disturbed := int64(0)
@@ -100,7 +100,7 @@ func TestRandomWaitsEndOnlyAfterAQuietTTL(t *testing.T) {
 					p.Counting, p.DNS.Served = p.Counting+1, p.DNS.Served+served[i]
 				}
 			}
-			if !judge.next(drainSample{p, time.Unix(at, 0)}).Reached {
+			if !judge.evaluate(drainSample{p, time.Unix(at, 0)}).Reached {
 				continue
 			}
 			ended++

@@ -9,26 +9,27 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// drainInterval is the time over which the requests to a drained cluster are counted.
+// drainInterval is the interval between two samples of the requests to a drained cluster.
 const drainInterval = 2 * time.Second
 
-// drainWaited is how far a drain had come when the wait for it ended.
-type drainWaited struct {
+// drainWaitResult is the progress of a drain when --wait ended.
+type drainWaitResult struct {
 	Reached bool      `json:"reached"`
-	Proxies api.Count `json:"proxies"` // the good ones have acknowledged it
-	// Counting proxies sent Requests in the last interval, and Arrived of them went to the cluster.
+	Proxies api.Count `json:"proxies"` // Good counts the proxies that have acknowledged the drain
+	// Counting is the number of proxies that reported counters. Requests is how many requests they sent in the last
+	// interval, and Arrived is how many of the requests went to the drained cluster.
 	Counting int    `json:"counting"`
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
-	// Served is what the cluster's own Gateways in DNS served in that interval.
+	// Served counts the requests and connections that the cluster's own Gateways in DNS served in the last interval.
 	Served  uint64 `json:"served"`
 	Message string `json:"message"`
 }
 
-// awaitDrain waits until a drain has taken effect, and prints each step.
-func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f drainFlags) (*drainWaited, error) {
-	state := &drainWaited{Message: "the leader has not answered"}
-	judge := drainJudge{tolerate: float64(f.tolerate), allowUncounted: f.allowUncounted}
+// awaitDrain waits until a drain has taken effect, and prints its progress.
+func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f drainFlags) (*drainWaitResult, error) {
+	state := &drainWaitResult{Message: "the leader has not answered"}
+	judge := drainEvaluator{toleratedRate: float64(f.toleratedRate), allowUncounted: f.allowUncounted}
 	if len(r.OnlyServices) > 0 {
 		_, _ = fmt.Fprintln(a.err, "requests to Services that have pods only in this cluster are not counted")
 	}
@@ -47,7 +48,7 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f dra
 				errFindings, r.Cluster, now.Percent)
 		}
 		last := state.Message
-		*state = judge.next(drainSample{now, time.Now()})
+		*state = judge.evaluate(drainSample{now, time.Now()})
 		if state.Message != last {
 			_, _ = fmt.Fprintln(a.err, state.Message)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/table"
 )
 
-// printEdgeStatus prints the status that an edge replica has answered with.
+// printEdgeStatus prints the status that an edge replica returned.
 func printEdgeStatus(w io.Writer, r api.Status) error {
 	e, group, age := r.Edge, "not connected", "of unknown age"
 	if e.Connected {

@@ -10,10 +10,10 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/client"
 )
 
-// printLosses prints what a removal or a new scope of a member cluster would take out of service.
+// printLosses prints the objects that would no longer be served if a member cluster were removed or its scope changed.
 func (a *replicaClient) printLosses(ctx context.Context, q api.LossesRequest) error {
 	answer, err := a.changeCluster(ctx, "losses", q)
-	if errors.As(err, new(client.Refusal)) { // replicas of an earlier release do not know this request
+	if errors.As(err, new(client.Refusal)) { // Replicas of earlier releases do not support this request.
 		_, _ = fmt.Fprintf(a.err, "notice: the replicas cannot tell what would no longer be served: %v\n", err)
 		return nil
 	}
@@ -23,10 +23,10 @@ func (a *replicaClient) printLosses(ctx context.Context, q api.LossesRequest) er
 	return err
 }
 
-// maxLosses is how many objects are named for each effect.
-const maxLosses = 20
+// maxListedNames is the maximum number of names that one list in the output shows.
+const maxListedNames = 20
 
-// describeLosses returns a paragraph for each effect, with the objects that it concerns.
+// describeLosses returns a paragraph for each kind of loss, listing the affected objects.
 func describeLosses(all []api.Loss, q api.LossesRequest) string {
 	notServed := "will no longer be served"
 	if q.Scope != nil {
@@ -55,9 +55,9 @@ func describeLosses(all []api.Loss, q api.LossesRequest) string {
 		if len(lines) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "%s %s:\n", countedKinds(kinds["Gateway"], kinds["ListenerSet"], len(lines)), e.text)
-		if more := len(lines) - maxLosses; more > 1 {
-			lines = append(lines[:maxLosses], fmt.Sprintf("and %d more", more))
+		fmt.Fprintf(&b, "%s %s:\n", formatKindCounts(kinds["Gateway"], kinds["ListenerSet"], len(lines)), e.text)
+		if more := len(lines) - maxListedNames; more > 1 {
+			lines = append(lines[:maxListedNames], fmt.Sprintf("and %d more", more))
 		}
 		fmt.Fprintf(&b, "  %s\n\n", strings.Join(lines, "\n  "))
 	}
@@ -75,8 +75,8 @@ func describeLoss(l api.Loss, cluster string) string {
 	return out
 }
 
-// countedKinds returns words such as "1 Gateway and 2 routes".
-func countedKinds(gateways, listenerSets, total int) string {
+// formatKindCounts returns a phrase such as "1 Gateway and 2 routes".
+func formatKindCounts(gateways, listenerSets, total int) string {
 	var parts []string
 	for i, n := range []int{gateways, listenerSets, total - gateways - listenerSets} {
 		if n > 0 {
@@ -86,7 +86,7 @@ func countedKinds(gateways, listenerSets, total int) string {
 	return strings.Join(parts, " and ")
 }
 
-// counted returns a number with a noun whose plural ends in s.
+// counted returns a count with its noun, such as "1 route" or "2 routes".
 func counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -94,7 +94,7 @@ func counted(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// printNotes prints what a replica could not do.
+// printNotes prints the notes in which a replica reports steps that it could not perform.
 func (a *replicaClient) printNotes(notes []string) {
 	for _, note := range notes {
 		_, _ = fmt.Fprintln(a.err, "notice:", note)

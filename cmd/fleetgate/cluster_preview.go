@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// previewAddition has the replicas check an addition, and prints what it will do. Losses and doubts come last, next to
-// the question.
+// previewAddition sends a cluster's registration as a dry run, and prints what it will do. Losses and warnings come
+// last, next to the confirmation prompt.
 func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error {
 	check := f.request
 	check.DryRun, check.UID = true, f.facts.UID
@@ -19,7 +19,7 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 		return err
 	}
 	_, _ = fmt.Fprintln(a.out, f.describe(answer))
-	if err := a.printRights(ctx, f); err != nil {
+	if err := a.printPermissions(ctx, f); err != nil {
 		return err
 	}
 	_, _ = fmt.Fprintln(a.out)
@@ -33,8 +33,8 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	return err
 }
 
-// printRights prints the permissions that the service account gets, unless it has them already.
-func (a *replicaClient) printRights(ctx context.Context, f *addition) error {
+// printPermissions prints the permissions that the service account will get, unless it already has them.
+func (a *replicaClient) printPermissions(ctx context.Context, f *addition) error {
 	var planned registration.Upgrade
 	if f.present.Server != "" && f.present.Scope.Equal(f.request.Scope) &&
 		f.person.PlanManifests(ctx, &planned, f.request.Scope) == nil && len(planned.Changes)+len(planned.Notes) == 0 {
@@ -53,7 +53,8 @@ func (a *replicaClient) printRights(ctx context.Context, f *addition) error {
 	return nil
 }
 
-// describe returns the settings of an addition, with the former value of each one that changes.
+// describe returns the settings of the cluster being added. It also shows the former value of each setting that
+// changes.
 func (f *addition) describe(answer api.ClusterAnswer) string {
 	out, known := f.request.Cluster+" becomes a member cluster:\n", f.present.Server != ""
 	if known {
@@ -82,7 +83,7 @@ func (f *addition) describe(answer api.ClusterAnswer) string {
 	return out
 }
 
-// consequences returns what follows from a change of a registration, apart from its losses.
+// consequences describes the side effects of changing a registration, other than objects that are no longer served.
 func (f *addition) consequences(answer api.ClusterAnswer) (out []string) {
 	if f.present.Server == "" {
 		return nil

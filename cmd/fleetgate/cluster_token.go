@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/client"
 )
 
-// issueToken issues the token that the replicas get, and says how long it is valid.
+// issueToken issues the service account token for the replicas, and prints how long it is valid.
 func (a *replicaClient) issueToken(ctx context.Context, person *registration.Person, expires bool) (
 	registration.Token, error) {
 	if !expires {
@@ -30,12 +30,12 @@ func (a *replicaClient) issueToken(ctx context.Context, person *registration.Per
 		_, _ = fmt.Fprintln(a.err, "notice: the API server warns:", w)
 	}
 	_, _ = fmt.Fprintf(a.out, "its token is valid for %s, and is renewed at least every hour. If the replicas are down "+
-		"for that long, run this\ncommand again, or use --token-expires=false\n", inHours(token.Life))
+		"for that long, run this\ncommand again, or use --token-expires=false\n", formatLifetime(token.Life))
 	return token, nil
 }
 
-// inHours formats a duration without minutes and seconds that are zero.
-func inHours(d time.Duration) string {
+// formatLifetime formats a duration in hours if it is a whole number of hours, and in minutes otherwise.
+func formatLifetime(d time.Duration) string {
 	d = d.Round(time.Minute)
 	if d%time.Hour == 0 {
 		return counted(int(d.Hours()), "hour")
@@ -43,11 +43,11 @@ func inHours(d time.Duration) string {
 	return counted(int(d.Minutes()), "minute")
 }
 
-// rightsTimeout is how long it may take until new permissions are in force.
+// rightsTimeout is how long to wait for newly granted permissions to take effect.
 const rightsTimeout = 15 * time.Second
 
-// register sends a request with one kubeconfig after another, until the replicas accept one. It tries again for the
-// time of patience, in which new permissions take effect.
+// register sends a registration with each kubeconfig in turn, until the replicas accept one. It retries until patience
+// has elapsed, because new permissions take time to become effective.
 func (a *replicaClient) register(ctx context.Context, q api.RegisterRequest, kubeconfigs [][]byte,
 	patience time.Duration) error {
 	for begin := time.Now(); ; {
@@ -70,18 +70,18 @@ func (a *replicaClient) register(ctx context.Context, q api.RegisterRequest, kub
 	}
 }
 
-// awaitRights waits until a token has all permissions at the server of the person's kubeconfig.
+// awaitRights waits until the token in kubeconfig has all permissions on the API server that the user connects to.
 func awaitRights(ctx context.Context, person *registration.Person, kubeconfig []byte, q api.RegisterRequest) error {
 	within, cancel := context.WithTimeout(ctx, rightsTimeout)
 	defer cancel()
 	missing, err := person.AwaitRights(within, kubeconfig, q.Scope)
 	if err == nil && len(missing) > 0 {
-		err = lacking(missing[0].What, missing[0].Detail)
+		err = missingPermissionError(missing[0].What, missing[0].Detail)
 	}
 	return err
 }
 
-// awaitRightsOfReplicas waits until the replicas find that they have all permissions in a registered cluster.
+// awaitRightsOfReplicas waits until the replicas report that they have all permissions in a registered cluster.
 func (a *replicaClient) awaitRightsOfReplicas(ctx context.Context, cluster string) error {
 	for begin := time.Now(); ; {
 		last := time.Since(begin) >= rightsTimeout
@@ -91,7 +91,7 @@ func (a *replicaClient) awaitRightsOfReplicas(ctx context.Context, cluster strin
 		case err != nil || i < 0:
 			return err
 		case last:
-			return lacking(answer.Checks[i].What, answer.Checks[i].Detail)
+			return missingPermissionError(answer.Checks[i].What, answer.Checks[i].Detail)
 		}
 		if err := awaitNextTry(ctx); err != nil {
 			return err
@@ -108,7 +108,7 @@ func awaitNextTry(ctx context.Context) error {
 	}
 }
 
-func lacking(right, detail string) error {
+func missingPermissionError(right, detail string) error {
 	return fmt.Errorf("the service account lacks permissions that it was just granted, such as the %s (%s): check "+
 		"how this cluster authorizes requests", right, detail)
 }

@@ -28,10 +28,10 @@ type clusterUpgrade struct {
 // memberUpgrade is the plan for one member cluster.
 type memberUpgrade struct {
 	registration.Upgrade
-	name   string
-	person *registration.Person // nil = the command does not connect to the cluster
-	edge   bool                 // it has edge replicas
-	err    error
+	name    string
+	person  *registration.Person // nil if the command does not connect to the cluster
+	hasEdge bool                 // the cluster has edge replicas
+	err     error
 }
 
 // newClusterUpgrade returns `fleetgate cluster upgrade`.
@@ -73,7 +73,7 @@ func newClusterUpgrade(a *replicaClient) *cobra.Command {
 }
 
 func (u *clusterUpgrade) run(ctx context.Context, names []string) error {
-	clusters, err := u.choose(ctx, names)
+	clusters, err := u.selectClusters(ctx, names)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (u *clusterUpgrade) run(ctx context.Context, names []string) error {
 		if plans[i].err == nil {
 			changes += len(plans[i].Changes)
 		}
-		u.describe(plans[i])
+		u.printPlan(plans[i])
 	}
 	if u.dryRun {
 		return upgradeFailures(plans)
@@ -97,15 +97,15 @@ func (u *clusterUpgrade) run(ctx context.Context, names []string) error {
 		return err
 	}
 	for i := range plans {
-		if p := &plans[i]; p.err == nil && (p.edge || len(p.Changes) > 0) {
+		if p := &plans[i]; p.err == nil && (p.hasEdge || len(p.Changes) > 0) {
 			p.err = u.apply(ctx, *p)
 		}
 	}
 	return upgradeFailures(plans)
 }
 
-// choose returns the named member clusters, or all of them.
-func (u *clusterUpgrade) choose(ctx context.Context, names []string) ([]api.MemberCluster, error) {
+// selectClusters returns the named member clusters, or all clusters with --all.
+func (u *clusterUpgrade) selectClusters(ctx context.Context, names []string) ([]api.MemberCluster, error) {
 	v, err := u.ask(ctx, api.Query{Only: api.NoObjects})
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (u *clusterUpgrade) choose(ctx context.Context, names []string) ([]api.Memb
 	}), nil
 }
 
-// awaitOneVersion waits until the live replicas run one version. Before that, the installation has no single image.
+// awaitOneVersion waits until all live replicas run the same version. Until then, the installation has no single image.
 func (u *clusterUpgrade) awaitOneVersion(ctx context.Context) error {
 	var versions []string
 	err := poll(ctx, u.timeout, func(ctx context.Context) (bool, error) {
@@ -159,10 +159,10 @@ func liveVersions(replicas []api.Replica) (out []string) {
 	return slices.Compact(out)
 }
 
-// plan determines what has to change in a cluster.
+// plan determines the changes that a cluster needs, and stores them in p.
 func (u *clusterUpgrade) plan(ctx context.Context, c api.MemberCluster, p *memberUpgrade) (err error) {
 	r := c.Registration
-	if why := unmanaged(c); why != "" {
+	if why := manualUpgradeHint(c); why != "" {
 		p.Notes = append(p.Notes, why)
 		if r == nil || r.Removing || !r.Edge && c.Edges == 0 {
 			return nil
@@ -185,15 +185,16 @@ func (u *clusterUpgrade) plan(ctx context.Context, c api.MemberCluster, p *membe
 	if err != nil {
 		return err
 	}
-	if p.edge, err = p.person.PlanEdge(ctx, &p.Upgrade, answer.Manifests); err != nil {
+	if p.hasEdge, err = p.person.PlanEdge(ctx, &p.Upgrade, answer.Manifests); err != nil {
 		return err
 	}
-	return u.noteVoter(ctx, p, answer.Manifests)
+	return u.addVoterNote(ctx, p, answer.Manifests)
 }
 
-// unmanaged says how to upgrade the permissions in a cluster where this command does not. They may belong to another
-// service account there, or to a repository. It returns "" for a cluster that `fleetgate cluster add` registered.
-func unmanaged(c api.MemberCluster) string {
+// manualUpgradeHint explains how to upgrade the permissions of a cluster that this command does not manage. The
+// permissions of that cluster may belong to another service account, or be managed in a repository. It returns "" for a
+// cluster that `fleetgate cluster add` registered.
+func manualUpgradeHint(c api.MemberCluster) string {
 	const apply = "fleetgate cluster add --print%s | kubectl --context CONTEXT apply --server-side -f -"
 	switch r := c.Registration; {
 	case c.Refused != "" && r == nil:
@@ -210,9 +211,9 @@ func unmanaged(c api.MemberCluster) string {
 	return ""
 }
 
-// noteVoter says how to upgrade a cluster's voter, if its image is not the one in the manifests of edge replicas. A
-// restart of a voter takes a vote from the group, so the operator chooses its time.
-func (u *clusterUpgrade) noteVoter(ctx context.Context, p *memberUpgrade, edgeManifests string) error {
+// addVoterNote adds a note on how to upgrade a cluster's voter, if the voter's image differs from the image in
+// edgeManifests. The group lacks a vote while the voter restarts, so the operator must choose when to restart it.
+func (u *clusterUpgrade) addVoterNote(ctx context.Context, p *memberUpgrade, edgeManifests string) error {
 	pod := registration.VoterPod(p.name)
 	if !slices.ContainsFunc(u.replicas, func(r api.Replica) bool { return strings.HasPrefix(r.ID, pod+"-") }) {
 		return nil
@@ -229,8 +230,8 @@ func (u *clusterUpgrade) noteVoter(ctx context.Context, p *memberUpgrade, edgeMa
 	return err
 }
 
-// describe prints a plan.
-func (u *clusterUpgrade) describe(p memberUpgrade) {
+// printPlan prints the plan for one cluster.
+func (u *clusterUpgrade) printPlan(p memberUpgrade) {
 	switch {
 	case p.err != nil:
 		_, _ = fmt.Fprintf(u.out, "%s cannot be upgraded\n", p.name)
@@ -247,7 +248,8 @@ func (u *clusterUpgrade) describe(p memberUpgrade) {
 	}
 }
 
-// apply carries out a plan. It waits for edge replicas even if they did not change: an earlier run may have timed out.
+// apply carries out a plan. It waits for the edge replicas even if they did not change, because an earlier run may have
+// timed out.
 func (u *clusterUpgrade) apply(ctx context.Context, p memberUpgrade) error {
 	within, cancel := context.WithTimeout(ctx, u.timeout)
 	defer cancel()
@@ -256,7 +258,7 @@ func (u *clusterUpgrade) apply(ctx context.Context, p memberUpgrade) error {
 	}
 	said := ""
 	err := poll(ctx, u.timeout, func(ctx context.Context) (bool, error) {
-		if !p.edge {
+		if !p.hasEdge {
 			return true, nil
 		}
 		progress, err := p.person.EdgeProgress(ctx)

@@ -10,12 +10,12 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// workloadHelp is the end of the help of the commands that have the flags of addWorkloadFlags.
+// workloadHelp is appended to the help text of the commands that call addWorkloadFlags.
 const workloadHelp = "The group remembers the flags that adapt the manifests to the cluster, and applies them again\n" +
 	"next time. A flag replaces its earlier values, and an empty value removes them."
 
-// addWorkloadFlags adds the flags that adapt edge replicas and voters to their cluster. The result returns the settings
-// of those that were given, or nil if none was.
+// addWorkloadFlags adds the flags that adapt edge replicas and voters to their cluster. The returned function yields
+// the settings of the flags that the user set, or nil if the user set none.
 func addWorkloadFlags(fs *pflag.FlagSet) func() *api.Workload {
 	secrets := fs.StringSlice("image-pull-secret", nil, "name of a Secret in its namespace with which the image is pulled")
 	class := fs.String("storage-class", "", "StorageClass of its volumes (default: the cluster's)")
@@ -48,7 +48,7 @@ func addWorkloadFlags(fs *pflag.FlagSet) func() *api.Workload {
 	}
 }
 
-// printManifests prints the manifests of an answer. It fails if the replicas have ignored requested settings.
+// printManifests prints the manifests in a response. It fails if the replicas ignored the requested settings.
 func (a *replicaClient) printManifests(answer api.ClusterAnswer, requested *api.Workload) error {
 	if requested != nil && answer.Workload == nil {
 		return errors.New("the replicas run an earlier release, which cannot adapt the manifests: upgrade them first")

@@ -15,20 +15,21 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// completionPatience is how long a shell waits for names.
-const completionPatience = 3 * time.Second
+// completionTimeout is how long shell completion waits for the replicas.
+const completionTimeout = 3 * time.Second
 
-// plainName matches the names that are safe to hand to a shell. A proxy chooses its own name.
-var plainName = regexp.MustCompile(`^[\w.:/@-]+$`)
+// shellSafeName matches the names that are safe to pass to a shell. Names are untrusted, because a proxy chooses its
+// own name.
+var shellSafeName = regexp.MustCompile(`^[\w.:/@-]+$`)
 
-// namesIn says which objects a completion needs, and returns their names.
-type namesIn struct {
-	only api.Objects
-	of   func(api.View) []string
+// nameSource specifies which objects a completion must fetch, and how to extract their names.
+type nameSource struct {
+	only    api.Objects
+	extract func(api.View) []string
 }
 
-func (l listing[T]) names() namesIn {
-	return namesIn{l.only, func(v api.View) (names []string) {
+func (l listing[T]) names() nameSource {
+	return nameSource{l.only, func(v api.View) (names []string) {
 		for _, item := range l.of(v) {
 			names = append(names, l.name(item))
 		}
@@ -36,10 +37,10 @@ func (l listing[T]) names() namesIn {
 	}}
 }
 
-// bare returns the names without their kinds.
-func (n namesIn) bare() namesIn {
-	return namesIn{n.only, func(v api.View) (names []string) {
-		for _, name := range n.of(v) {
+// withoutKinds returns a source that strips the KIND/ prefix from each name.
+func (n nameSource) withoutKinds() nameSource {
+	return nameSource{n.only, func(v api.View) (names []string) {
+		for _, name := range n.extract(v) {
 			names = append(names, name[strings.Index(name, "/")+1:])
 		}
 		return names
@@ -50,8 +51,8 @@ func objectNames(v api.View) []string {
 	v.Policies = slices.DeleteFunc(slices.Clone(v.Policies), func(p api.Policy) bool {
 		return waitKinds[strings.ToLower(p.Kind)] == ""
 	})
-	return slices.Concat(gateways().names().of(v), listenerSets().names().of(v), routes().names().of(v),
-		policies().names().of(v))
+	return slices.Concat(gateways().names().extract(v), listenerSets().names().extract(v), routes().names().extract(v),
+		policies().names().extract(v))
 }
 
 func namespaceNames(v api.View) (names []string) {
@@ -61,42 +62,43 @@ func namespaceNames(v api.View) (names []string) {
 	return names
 }
 
-// argumentNames returns what each argument of a command is the name of. cluster upgrade takes any number.
-func argumentNames(command string, given int) (namesIn, bool) {
-	var all []namesIn
+// argumentNames returns the source of names for a command's next argument, or false if there is nothing to complete.
+// given is the number of arguments typed so far. `cluster upgrade` takes any number of arguments.
+func argumentNames(command string, given int) (nameSource, bool) {
+	var all []nameSource
 	switch command {
 	case "wait", "history", "drift":
-		all = []namesIn{{api.AllObjects, objectNames}}
+		all = []nameSource{{api.AllObjects, objectNames}}
 	case "rollback":
-		all = []namesIn{routes().names()}
+		all = []nameSource{routes().names()}
 	case "route show":
-		all = []namesIn{routes().names().bare()}
+		all = []nameSource{routes().names().withoutKinds()}
 	case "gateway show", "gateway bootstrap":
-		all = []namesIn{gateways().names().bare()}
+		all = []nameSource{gateways().names().withoutKinds()}
 	case "proxy show", "proxy config":
-		all = []namesIn{proxies().names()}
+		all = []nameSource{proxies().names()}
 	case "replica drain", "replica transfer":
-		all = []namesIn{replicas().names()}
+		all = []nameSource{replicas().names()}
 	case "shard move":
-		all = []namesIn{shards().names(), replicas().names()}
+		all = []nameSource{shards().names(), replicas().names()}
 	case "cluster show", "cluster check", "cluster pause", "cluster resume", "cluster rotate", "cluster remove",
 		"cluster drain", "cluster edge", "cluster voter":
-		all = []namesIn{memberClusters().names()}
+		all = []nameSource{memberClusters().names()}
 	case "cluster upgrade":
 		return memberClusters().names(), true
 	}
 	if given >= len(all) {
-		return namesIn{}, false
+		return nameSource{}, false
 	}
 	return all[given], true
 }
 
-// addCompletions lets shells complete the arguments and flags that name something which the replicas know.
+// addCompletions registers shell completion for the arguments and flags that name objects known to the replicas.
 func addCompletions(root *cobra.Command, a *replicaClient) {
 	contexts := func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		return offer(registration.ContextNames(a.person.Kubeconfig), typed)
+		return matchingCompletions(registration.ContextNames(a.person.Kubeconfig), typed)
 	}
-	flags := map[string]namesIn{"cluster": memberClusters().names(), "gateway": gateways().names().bare(),
+	flags := map[string]nameSource{"cluster": memberClusters().names(), "gateway": gateways().names().withoutKinds(),
 		"namespace": {api.NoObjects, namespaceNames}, "replica": replicas().names()}
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
@@ -107,8 +109,9 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 			cmd.ValidArgsFunction = contexts
 		}
 		for flag, names := range flags {
-			if cmd.Flags().Lookup(flag) != nil && !slices.Contains(asksNoReplica, command) {
-				_ = cmd.RegisterFlagCompletionFunc(flag, a.complete(names)) // fails if the flag has its own
+			if cmd.Flags().Lookup(flag) != nil && !slices.Contains(offlineCommands, command) {
+				// Registration fails if the flag already has a completion function, which is then kept.
+				_ = cmd.RegisterFlagCompletionFunc(flag, a.completeNames(names))
 			}
 		}
 		for _, sub := range cmd.Commands() {
@@ -119,36 +122,38 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 	_ = root.RegisterFlagCompletionFunc("context", contexts)
 }
 
-// asksNoReplica lists the commands whose --cluster, --namespace and --gateway name nothing that replicas know.
-var asksNoReplica = []string{"serve", "recover", "replica remove", "proxy run", "translate", "convert"}
+// offlineCommands lists the commands whose --cluster, --namespace and --gateway flags do not name objects known to the
+// replicas.
+var offlineCommands = []string{"serve", "recover", "replica remove", "proxy run", "translate", "convert"}
 
 func (a *replicaClient) completeArgument(command string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		names, ok := argumentNames(command, len(args))
 		if !ok {
-			return offer(nil, typed)
+			return matchingCompletions(nil, typed)
 		}
-		return a.complete(names)(cmd, args, typed)
+		return a.completeNames(names)(cmd, args, typed)
 	}
 }
 
-// complete offers the names that pass the filters on the command line, and none if no replica answers.
-func (a *replicaClient) complete(names namesIn) cobra.CompletionFunc {
+// completeNames returns a completion function for the names that match the filters on the command line. It offers no
+// names if no replica responds.
+func (a *replicaClient) completeNames(names nameSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cmd.Context(), completionPatience)
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
 		a.findsNamespace = !cmd.Flags().Changed("system-namespace")
 		q := api.Query{Only: names.only}
 		q.Cluster, _ = cmd.Flags().GetString("cluster") // stays empty without the flag
 		q.Namespace, _ = cmd.Flags().GetString("namespace")
 		v, _ := a.view(ctx, q)
-		return offer(names.of(v), typed)
+		return matchingCompletions(names.extract(v), typed)
 	}
 }
 
-func offer(names []string, typed string) ([]string, cobra.ShellCompDirective) {
+func matchingCompletions(names []string, typed string) ([]string, cobra.ShellCompDirective) {
 	names = slices.DeleteFunc(names, func(name string) bool {
-		return !strings.HasPrefix(name, typed) || !plainName.MatchString(name)
+		return !strings.HasPrefix(name, typed) || !shellSafeName.MatchString(name)
 	})
 	slices.Sort(names)
 	return slices.Compact(names), cobra.ShellCompDirectiveNoFileComp

@@ -35,7 +35,7 @@ func newConsoleCommand(a *replicaClient) *cobra.Command {
 	cmd.Flags().Uint16Var(&port, "port", 0, "port on 127.0.0.1 (default: any that is free)")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		// This also connects the client, which requests then share.
+		// This request also connects the client, which the console's requests then share.
 		if _, err := a.ask(cmd.Context(), api.Query{Only: api.NoObjects, OmitLive: true}); err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func newConsoleCommand(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return withHint(err, "choose another --port")
 		}
-		proxy := console.Proxy{Secret: rand.Text(), Read: a.client().Read, Flags: reachingFlags(cmd)}
+		proxy := console.Proxy{Secret: rand.Text(), Read: a.client().Read, Flags: connectionFlags(cmd)}
 		address := proxy.URL(at.Addr().String())
 		_, _ = fmt.Fprintf(a.out, "Console: %s\nIt runs until Ctrl-C.\n", address)
 		if !noBrowser {
@@ -58,8 +58,8 @@ func newConsoleCommand(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// reachingFlags returns the flags with which the user has chosen the replicas.
-func reachingFlags(cmd *cobra.Command) (out []string) {
+// connectionFlags returns the flags that the user set to select the replicas.
+func connectionFlags(cmd *cobra.Command) (out []string) {
 	cmd.InheritedFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Name != "timeout" {
 			out = append(out, "--"+f.Name, f.Value.String())

@@ -26,7 +26,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 )
 
-// origins are the gateways whose configuration `fleetgate convert` reads.
+// origins lists the gateway implementations whose configuration `fleetgate convert` reads.
 var origins = []convert.Origin{nginx.Origin, envoygateway.Origin}
 
 // convertFlags are the flags of `fleetgate convert`.
@@ -86,11 +86,11 @@ func originNames() string {
 }
 
 func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
-	chosen, err := f.complete()
+	chosen, err := f.parse()
 	if err != nil {
 		return usageError{err}
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(300)) // nearly all that a conversion allocates is short-lived
+	defer debug.SetGCPercent(debug.SetGCPercent(300)) // Nearly all of a conversion's allocations are short-lived.
 	f.Progress = conversionProgress(a.terminal)
 	in, err := f.read(ctx, a, convert.KindsOf(chosen))
 	if err != nil {
@@ -109,7 +109,7 @@ func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
 	if _, err := escape.Exact(a.out).Write(result.Manifests); err != nil {
 		return err
 	}
-	_ = result.WriteOverview(a.err, convert.Screen-1)
+	_ = result.WriteOverview(a.err, convert.ScreenRows-1)
 	_, _ = fmt.Fprintln(a.err, result.Summary())
 	if !result.Complete() {
 		return errors.Join(errSilent, errFindings)
@@ -117,8 +117,8 @@ func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
 	return nil
 }
 
-// complete parses the flags, and returns the origins that they choose.
-func (f *convertFlags) complete() (chosen []convert.Origin, err error) {
+// parse parses the flag values, and returns the origins that they select.
+func (f *convertFlags) parse() (chosen []convert.Origin, err error) {
 	if f.Gateway, err = namespacedFlag("--gateway", f.gateway); err != nil {
 		return nil, err
 	}
@@ -194,8 +194,8 @@ func (f *convertFlags) writeReport(result *convert.Result) (err error) {
 	return atomicfile.Write(f.report, text.Bytes(), 0o644)
 }
 
-// conversionProgress prints a line every two seconds, so a short conversion prints none. A file gets none either, since
-// somebody keeps the overview in it.
+// conversionProgress returns a function that prints a progress line every two seconds, so a short conversion prints
+// none. It returns nil if stderr is redirected to a file, where the user wants to keep only the overview.
 func conversionProgress(t terminal) convert.Progress {
 	if file, ok := escape.Exact(t.err).(*os.File); ok && !term.IsTerminal(int(file.Fd())) {
 		return nil

@@ -13,10 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// errTried ends a dry run at the step that would have changed something. It is no failure.
+// errTried ends a dry run at the first step that would change something. It does not indicate a failure.
 var errTried = errors.New("this was a dry run")
 
-// withDryRun adds --dry-run to a command, and returns it. With that flag, replicaClient.change only tries an action.
+// withDryRun adds --dry-run to a command, and returns the command. With that flag, replicaClient.change sends actions
+// as dry runs.
 func withDryRun(dryRun *bool, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(dryRun, "dry-run", false, "only check the request, and show what it would do")
 	run := cmd.RunE
@@ -29,28 +30,28 @@ func withDryRun(dryRun *bool, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// inquiries are the pages that take a POST, but change nothing.
-var inquiries = []string{"/v1/clusters/check", "/v1/clusters/losses", "/v1/rollback/preview",
+// readOnlyPosts lists the API paths that take a POST but change nothing.
+var readOnlyPosts = []string{"/v1/clusters/check", "/v1/clusters/losses", "/v1/rollback/preview",
 	"/v1/clusters/drain-progress"}
 
-// change posts a request to the group. In a dry run, it prints what an action would do, and returns errTried.
+// change posts a request to the group. In a dry run, it prints what the action would do, and returns errTried.
 func (a *replicaClient) change(ctx context.Context, page string, request any) ([]byte, error) {
-	if !a.dryRun || slices.Contains(inquiries, page) {
+	if !a.dryRun || slices.Contains(readOnlyPosts, page) {
 		body, err := a.client().Change(ctx, page, request)
 		return body, a.explain(err)
 	}
-	tried, err := a.try(ctx, page, request)
+	tried, err := a.sendDryRun(ctx, page, request)
 	if err != nil {
 		return nil, err
 	}
 	var answer api.ClusterAnswer
-	_ = json.Unmarshal(tried.Answer, &answer) // other answers have no notes
+	_ = json.Unmarshal(tried.Answer, &answer) // Other response types have no notes.
 	a.printNotes(answer.Notes)
 	return nil, a.tried(tried.Action)
 }
 
-// try sends a request as a dry run.
-func (a *replicaClient) try(ctx context.Context, page string, request any) (api.DryRun, error) {
+// sendDryRun sends a request as a dry run.
+func (a *replicaClient) sendDryRun(ctx context.Context, page string, request any) (api.DryRun, error) {
 	body, err := a.client().Change(ctx, api.DryRunPath(page), request)
 	if err != nil {
 		err = fmt.Errorf("dry run: %w", a.explain(err))
@@ -58,7 +59,7 @@ func (a *replicaClient) try(ctx context.Context, page string, request any) (api.
 	return decodeAnswer[api.DryRun](body, err)
 }
 
-// decodeAnswer decodes the answer to a request, unless the request has failed.
+// decodeAnswer decodes a JSON response body. If failed is not nil, it returns that error instead.
 func decodeAnswer[T any](body []byte, failed error) (answer T, _ error) {
 	if failed != nil {
 		return answer, failed
@@ -69,7 +70,7 @@ func decodeAnswer[T any](body []byte, failed error) (answer T, _ error) {
 	return answer, nil
 }
 
-// tried ends a dry run whose checks have passed.
+// tried prints the action of a dry run that passed its checks, and returns errTried.
 func (t terminal) tried(action string) error {
 	_, _ = fmt.Fprintf(t.out, "%s (dry run: nothing was changed)\n", escape.Line(action))
 	return errTried

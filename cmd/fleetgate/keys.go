@@ -46,7 +46,7 @@ func keysTable(keys []api.Key, now time.Time, all bool) *table.Table {
 		if !k.Expires.IsZero() {
 			expires = k.Expires.UTC().Format(time.DateOnly)
 		}
-		waits := waitsFor(k)
+		waits := rotationBlockers(k)
 		if len(waits) == 0 {
 			waits = []string{orNone("")}
 		}
@@ -56,8 +56,9 @@ func keysTable(keys []api.Key, now time.Time, all bool) *table.Table {
 	return t
 }
 
-// waitsFor returns what a rotation waits for, without control characters: edge replicas supply some of the text.
-func waitsFor(k api.Key) (out []string) {
+// rotationBlockers returns the components that a rotation is waiting for. It escapes control characters, because edge
+// replicas supply some of the text.
+func rotationBlockers(k api.Key) (out []string) {
 	for _, who := range k.WaitsFor {
 		if strings.ContainsFunc(who, func(r rune) bool { return !strconv.IsPrint(r) }) {
 			who = strconv.Quote(who)
@@ -92,8 +93,8 @@ func newKeysRotate(a *replicaClient) *cobra.Command {
 	return withDryRun(&a.dryRun, cmd)
 }
 
-// key returns one of the group's keys.
-func (a *replicaClient) key(ctx context.Context, name string) (api.Key, error) {
+// fetchKey returns the group's key with the given name.
+func (a *replicaClient) fetchKey(ctx context.Context, name string) (api.Key, error) {
 	var keys []api.Key
 	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {
 		return api.Key{}, err
@@ -107,7 +108,7 @@ func (a *replicaClient) key(ctx context.Context, name string) (api.Key, error) {
 
 // startRotation starts a rotation unless one is in progress, and returns the key as it was before.
 func (a *replicaClient) startRotation(ctx context.Context, name string) (api.Key, error) {
-	old, err := a.key(ctx, name)
+	old, err := a.fetchKey(ctx, name)
 	if err != nil {
 		return old, a.explain(err)
 	}
@@ -126,12 +127,12 @@ func (a *replicaClient) startRotation(ctx context.Context, name string) (api.Key
 // awaitRotation prints the progress of a rotation until it has ended.
 func (a *replicaClient) awaitRotation(ctx context.Context, old api.Key) error {
 	for shown := ""; ; {
-		k, err := a.key(ctx, old.Name)
+		k, err := a.fetchKey(ctx, old.Name)
 		if err == nil && k.Phase == "" && (old.Phase != "" || k.Fingerprint != old.Fingerprint) {
 			_, err = fmt.Fprintf(a.out, "%s: rotated, the key is now %s\n", k.Name, k.Fingerprint)
 			return err
 		}
-		if err != nil { // the token may have expired, or the authority of the admin port may have been replaced
+		if err != nil { // Reconnect: the token may have expired, or the admin port's CA may have been replaced.
 			a.group = client.Client{}
 		}
 		if line := rotationProgress(k, err); line != shown && ctx.Err() == nil {
@@ -147,7 +148,7 @@ func (a *replicaClient) awaitRotation(ctx context.Context, old api.Key) error {
 }
 
 func rotationProgress(k api.Key, err error) string {
-	switch waits := waitsFor(k); {
+	switch waits := rotationBlockers(k); {
 	case err != nil:
 		return "retrying: " + strings.Join(strings.Fields(err.Error()), " ")
 	case k.Phase == "":

@@ -16,8 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/dev"
 )
 
-// locate asks the user's cluster for the namespace of the installation, unless the user named one, and returns how to
-// reach the installation. It ignores errors: the next request meets the same one, and reports it.
+// locate looks up the installation's namespace in the user's cluster, unless the user specified a namespace. It returns
+// the settings for reaching the installation. It ignores errors, because the next request hits the same error and
+// reports it.
 func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 	if !a.findsNamespace {
 		return a.person
@@ -32,25 +33,26 @@ func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 	return a.person
 }
 
-// fallbackTimeout limits the search in the current context, whose cluster may be long gone.
+// fallbackTimeout limits the search for an installation in the current context, whose cluster may no longer exist.
 const fallbackTimeout = 5 * time.Second
 
-// mayFallBack reports whether a command may use the current context unasked. One that changes something must not reach
-// a cluster by accident, and neither must wait, which scripts run while fleetgate dev is still starting.
+// mayFallBack reports whether a command may fall back to the current kubeconfig context. Commands that change something
+// may not, so that they never reach a cluster by accident. Nor may `fleetgate wait`, which scripts run while `fleetgate
+// dev` is still starting.
 func mayFallBack(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"status", "health", "console", "explain", "history", "drift", "list", "show"},
 		cmd.Name())
 }
 
-// fallsBack reports whether a command that names no replicas uses the current context of the kubeconfig. It does if
-// there is no sign of a replica on this machine, and Fleetgate is installed there. Only the first call looks.
+// fallsBack reports whether a command that names no replicas falls back to the current kubeconfig context. It falls
+// back if there is no sign of a local replica and Fleetgate is installed in that context. Only the first call checks.
 func (a *replicaClient) fallsBack() bool {
 	if a.currentContext == nil {
 		return false
 	}
 	current := a.currentContext()
 	a.currentContext = nil
-	if current == "" || runsLocally() {
+	if current == "" || hasLocalReplica() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), fallbackTimeout)
@@ -58,7 +60,7 @@ func (a *replicaClient) fallsBack() bool {
 	return a.tryContext(ctx, current)
 }
 
-// tryContext chooses the current context if Fleetgate is installed there, and tells the user in either case.
+// tryContext selects the current context if Fleetgate is installed there. It tells the user the outcome either way.
 func (a *replicaClient) tryContext(ctx context.Context, current string) bool {
 	if _, err := a.locate(ctx).Transport(ctx, true); err != nil {
 		a.notice("the current context, %s, is not used: %v", current, err)
@@ -69,8 +71,9 @@ func (a *replicaClient) tryContext(ctx context.Context, current string) bool {
 	return true
 }
 
-// runsLocally reports whether fleetgate dev has run in this directory, or something listens at the default address.
-func runsLocally() bool {
+// hasLocalReplica reports whether `fleetgate dev` has run in this directory, or a process listens at the default admin
+// address.
+func hasLocalReplica() bool {
 	if _, err := os.Stat(dev.DefaultState); err == nil {
 		return true
 	}

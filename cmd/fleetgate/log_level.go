@@ -44,13 +44,14 @@ func newLogLevelCommand(a *replicaClient) *cobra.Command {
 				return usageError{err}
 			}
 		}
-		return a.logLevel(cmd.Context(), q, replica, format)
+		return a.runLogLevel(cmd.Context(), q, replica, format)
 	}
 	return withDryRun(&a.dryRun, cmd)
 }
 
-// logLevel sends a request, unless it has no level, and prints the levels of the replica with a name, "" = of all.
-func (a *replicaClient) logLevel(ctx context.Context, q api.LogLevelRequest, name, format string) error {
+// runLogLevel changes the log level if q has a level. It then prints the level of the named replica, or of all replicas
+// if name is empty.
+func (a *replicaClient) runLogLevel(ctx context.Context, q api.LogLevelRequest, name, format string) error {
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects})
 	if err == nil && name != "" {
 		q.Replica, err = replicaIn(v, name)
@@ -58,7 +59,7 @@ func (a *replicaClient) logLevel(ctx context.Context, q api.LogLevelRequest, nam
 	if err != nil {
 		return err
 	}
-	levels, err := a.logLevels(ctx, q)
+	levels, err := a.requestLogLevels(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -75,7 +76,8 @@ func (a *replicaClient) logLevel(ctx context.Context, q api.LogLevelRequest, nam
 	return errors.Join(errs...)
 }
 
-func (a *replicaClient) logLevels(ctx context.Context, q api.LogLevelRequest) (levels []api.LogLevel, err error) {
+func (a *replicaClient) requestLogLevels(ctx context.Context,
+	q api.LogLevelRequest) (levels []api.LogLevel, err error) {
 	if q.Level == "" {
 		err = a.explain(a.client().Read(ctx, "/v1/log-level", &levels))
 		other := func(l api.LogLevel) bool { return q.Replica != "" && l.Replica != q.Replica }

@@ -60,20 +60,20 @@ func newPlanCommand(a *replicaClient) *cobra.Command {
 	fs.StringVar(&f.gateway, "gateway", "", "NAMESPACE/NAME of the Gateway that gets the requests of the log "+
 		"(default: those that have the host)")
 	fs.StringSliceVar(&f.failOn, "fail-on", nil, "findings that make the exit code 2: "+
-		strings.Join(plan.Findings, ", ")+", or none (default: refused,protection, and with --replay requests)")
+		strings.Join(plan.FindingKinds, ", ")+", or none (default: refused,protection, and with --replay requests)")
 	fs.DurationVar(&f.timeout, "timeout", 15*time.Minute, "how long to wait for the plan of one cluster")
 	addFormat(cmd, &f.format, "json, yaml, markdown")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if err := f.complete(); err != nil {
+		if err := f.validateAndDefault(); err != nil {
 			return usageError{err}
 		}
-		return a.plan(cmd.Context(), &f)
+		return a.runPlan(cmd.Context(), &f)
 	}
 	return cmd
 }
 
-// complete checks the flags, and sets the defaults that depend on others.
-func (f *planFlags) complete() error {
+// validateAndDefault validates the flags, and sets the defaults that depend on other flags.
+func (f *planFlags) validateAndDefault() error {
 	f.host = strings.ToLower(f.host)
 	inputs := slices.Concat(f.files, f.base, []string{f.log})
 	switch {
@@ -95,15 +95,15 @@ func (f *planFlags) complete() error {
 		f.failOn = []string{"refused", "protection", "requests"}
 	}
 	for _, finding := range f.failOn {
-		if finding != "none" && !slices.Contains(plan.Findings, finding) {
-			return fmt.Errorf("--fail-on %s: want %s, or none", finding, strings.Join(plan.Findings, ", "))
+		if finding != "none" && !slices.Contains(plan.FindingKinds, finding) {
+			return fmt.Errorf("--fail-on %s: want %s, or none", finding, strings.Join(plan.FindingKinds, ", "))
 		}
 	}
 	return nil
 }
 
-func (a *replicaClient) plan(ctx context.Context, f *planFlags) error {
-	proposal, report, err := f.propose(a.in)
+func (a *replicaClient) runPlan(ctx context.Context, f *planFlags) error {
+	proposal, report, err := f.buildProposal(a.in)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (a *replicaClient) plan(ctx context.Context, f *planFlags) error {
 	if err != nil {
 		return err
 	}
-	clusters, err := f.clustersIn(v)
+	clusters, err := f.targetClusters(v)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (a *replicaClient) plan(ctx context.Context, f *planFlags) error {
 	}
 	for _, c := range clusters {
 		proposal.Cluster = c.Name
-		result, err := a.askPlan(ctx, f.timeout, proposal, log.Entries, v.Index)
+		result, err := a.requestPlan(ctx, f.timeout, proposal, log.Entries, v.Index)
 		if err != nil {
 			return fmt.Errorf("cluster %s: %w", c.Name, a.explain(err))
 		}
@@ -133,11 +133,11 @@ func (a *replicaClient) plan(ctx context.Context, f *planFlags) error {
 		}
 		report.Clusters = append(report.Clusters, result)
 	}
-	return f.finish(a.out, report)
+	return f.reportResult(a.out, report)
 }
 
-// propose reads the manifests.
-func (f *planFlags) propose(stdin io.Reader) (plan.Proposal, *plan.Report, error) {
+// buildProposal reads the manifests of -f and --base, and returns the proposed change and the initial report.
+func (f *planFlags) buildProposal(stdin io.Reader) (plan.Proposal, *plan.Report, error) {
 	var contents [2]*gitops.Contents
 	for i, names := range [][]string{f.files, f.base} {
 		files, err := gitops.Read(names, stdin)
@@ -155,8 +155,8 @@ func (f *planFlags) propose(stdin io.Reader) (plan.Proposal, *plan.Report, error
 	return p, report, err
 }
 
-// clustersIn returns the member clusters that get the manifests.
-func (f *planFlags) clustersIn(v api.View) ([]api.MemberCluster, error) {
+// targetClusters returns the member clusters to which the manifests would be applied.
+func (f *planFlags) targetClusters(v api.View) ([]api.MemberCluster, error) {
 	var known []string
 	for _, c := range v.Clusters {
 		known = append(known, c.Name)
@@ -178,8 +178,8 @@ func (f *planFlags) clustersIn(v api.View) ([]api.MemberCluster, error) {
 	}), nil
 }
 
-// progressEvery is the number of lines or requests between two lines of progress.
-const progressEvery = 100_000
+// progressInterval is the number of log lines or requests between two progress messages.
+const progressInterval = 100_000
 
 func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 	from := a.in
@@ -192,7 +192,7 @@ func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 		from = file
 	}
 	log, err := accesslog.Read(from, func(lines int) {
-		if lines%progressEvery == 0 {
+		if lines%progressInterval == 0 {
 			_, _ = fmt.Fprintf(a.err, "read %d lines\n", lines)
 		}
 	})
@@ -210,15 +210,15 @@ func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 	return log, nil
 }
 
-// askPlan asks a replica that has reached an index. It reads the entries as fast as it compares them, so sending them
-// shows its progress.
-func (a *replicaClient) askPlan(ctx context.Context, timeout time.Duration, p plan.Proposal, entries []accesslog.Entry,
-	index uint64) (result plan.Result, err error) {
+// requestPlan requests a plan from a replica that has reached the given index. The replica reads the log entries only
+// as fast as it compares them, so the upload shows its progress.
+func (a *replicaClient) requestPlan(ctx context.Context, timeout time.Duration, p plan.Proposal,
+	entries []accesslog.Entry, index uint64) (result plan.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	page := fmt.Sprint("/v1/plan?index=", index)
 	group := a.client()
-	for len(group.Servers) > 1 { // a replica that hangs would take up the whole timeout
+	for len(group.Servers) > 1 { // Skip unresponsive replicas, which would use up the whole timeout.
 		if _, err := group.Get(ctx, group.Servers[0], "/livez"); err == nil {
 			break
 		}
@@ -229,7 +229,7 @@ func (a *replicaClient) askPlan(ctx context.Context, timeout time.Duration, p pl
 		encoder := json.NewEncoder(w)
 		err := encoder.Encode(p)
 		for i := 0; i < len(entries) && err == nil; i++ {
-			if err = encoder.Encode(&entries[i]); (i+1)%progressEvery == 0 {
+			if err = encoder.Encode(&entries[i]); (i+1)%progressInterval == 0 {
 				_, _ = fmt.Fprintf(a.err, "cluster %s: replayed %d of %d different requests\n", p.Cluster, i+1,
 					len(entries))
 			}
@@ -246,8 +246,9 @@ func (a *replicaClient) askPlan(ctx context.Context, timeout time.Duration, p pl
 	return result, json.NewDecoder(body).Decode(&result)
 }
 
-// finish prints a report, and returns an error if the command must fail. A replay that saw too little fails too.
-func (f *planFlags) finish(out io.Writer, r *plan.Report) (err error) {
+// reportResult prints the report, and returns an error if the command must fail. The command also fails if a replay
+// could compare too little of the log.
+func (f *planFlags) reportResult(out io.Writer, r *plan.Report) (err error) {
 	switch f.format {
 	case "":
 		_, err = io.WriteString(out, r.Text())

@@ -49,7 +49,7 @@ func newProxyShow(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// proxiesNamed returns the proxies that have a name and pass the filters, or an error if there is none.
+// proxiesNamed returns the proxies that have the given name and match the filters, or an error if there are none.
 func (a *replicaClient) proxiesNamed(ctx context.Context, f *listFlags, name string) (list[xds.Report], api.View,
 	error) {
 	found, v, err := proxies().ask(ctx, a, f)
@@ -58,7 +58,7 @@ func (a *replicaClient) proxiesNamed(ctx context.Context, f *listFlags, name str
 	}
 	found.Items = slices.DeleteFunc(found.Items, func(p xds.Report) bool { return p.Name() != name && p.Proxy != name })
 	if len(found.Items) == 0 {
-		others := slices.DeleteFunc(proxies().names().of(v), func(other string) bool { return other == name })
+		others := slices.DeleteFunc(proxies().names().extract(v), func(other string) bool { return other == name })
 		return found, v, knownName("proxy", name, others)
 	}
 	return found, v, nil

@@ -20,13 +20,13 @@ import (
 )
 
 type restoreOptions struct {
-	key                     keyFlags
+	key                     decryptFlags
 	dataDir, keysDir, state string
 	keysOnly, yes, dryRun   bool
 	timeout                 time.Duration
 }
 
-// newRestoreCommand returns `fleetgate restore`, which lets a new installation continue with a backup.
+// newRestoreCommand returns `fleetgate restore`, which restores a backup into a new installation.
 func newRestoreCommand(a *replicaClient) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
@@ -87,22 +87,23 @@ func (o restoreOptions) run(ctx context.Context, a *replicaClient, path string) 
 	}
 	b, err := o.key.open(in)
 	if err != nil {
-		return aboutFile(path, err)
+		return wrapFileError(path, err)
 	}
 	defer func() { _ = b.Close() }()
-	if err := printReport(a.out, reportOf(b.Summary, b.Header), a.now()); err != nil {
+	if err := printStoreReport(a.out, newStoreReport(b.Summary, b.Header), a.now()); err != nil {
 		return err
 	}
 	switch {
 	case o.state != "":
-		return o.intoState(ctx, a.terminal, b)
+		return o.restoreToStateDir(ctx, a.terminal, b)
 	case o.dataDir != "":
-		return o.intoDataDir(a.terminal, b)
+		return o.restoreToDataDir(a.terminal, b)
 	}
-	return o.intoCluster(ctx, a, b)
+	return o.restoreToCluster(ctx, a, b)
 }
 
-// confirm asks about the one thing that a restore cannot check. A dry run ends here.
+// confirm asks the user to confirm that the old installation is gone, which a restore cannot check. A dry run ends
+// here.
 func (o restoreOptions) confirm(t terminal) error {
 	if o.dryRun {
 		return t.tried("Installation: restored a backup")
@@ -111,7 +112,7 @@ func (o restoreOptions) confirm(t terminal) error {
 		"taken from gone for good?")
 }
 
-func (o restoreOptions) intoState(ctx context.Context, t terminal, b *backup.Backup) error {
+func (o restoreOptions) restoreToStateDir(ctx context.Context, t terminal, b *backup.Backup) error {
 	layout := dev.Layout(o.state)
 	if err := replica.CheckUnused(o.state); err != nil && !replica.DataDir(layout.DataDir()).RestoreInterrupted() {
 		return err
@@ -119,7 +120,7 @@ func (o restoreOptions) intoState(ctx context.Context, t terminal, b *backup.Bac
 	if err := o.writeFiles(t, b, layout.DataDir(), layout.KeyFile); err != nil {
 		return err
 	}
-	// All replicas start at once, and the others must wait for the first.
+	// All replicas start at once. The marker makes the other replicas wait for the first.
 	if _, _, err := group.FileMarker(layout.Marker()).Create(ctx, b.Summary.Group); err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (o restoreOptions) intoState(ctx context.Context, t terminal, b *backup.Bac
 	return nil
 }
 
-func (o restoreOptions) intoDataDir(t terminal, b *backup.Backup) error {
+func (o restoreOptions) restoreToDataDir(t terminal, b *backup.Backup) error {
 	if o.keysDir == "" {
 		b.Keys = nil
 	} else if len(b.Keys) == 0 {
@@ -161,7 +162,7 @@ func (o restoreOptions) writeFiles(t terminal, b *backup.Backup, dataDir string,
 	return replica.DataDir(dataDir).RecordRestore(t.login())
 }
 
-func (o restoreOptions) intoCluster(ctx context.Context, a *replicaClient, b *backup.Backup) error {
+func (o restoreOptions) restoreToCluster(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	if len(b.Keys) == 0 {
 		return errors.New("the backup has no keys, which an installation on Kubernetes needs")
 	}
@@ -179,7 +180,7 @@ func (o restoreOptions) intoCluster(ctx context.Context, a *replicaClient, b *ba
 	if err := o.confirm(a.terminal); err != nil {
 		return err
 	}
-	ctx, cancel := limited(ctx, o.timeout)
+	ctx, cancel := withOptionalTimeout(ctx, o.timeout)
 	defer cancel()
 	if err := home.CreateIdentity(ctx, id); err != nil {
 		return err
@@ -219,7 +220,7 @@ func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	return nil
 }
 
-// keepTrying calls try every other second until it succeeds, a replica refuses, or ctx ends. Each call has a new
+// keepTrying calls try every two seconds until it succeeds, a replica refuses, or ctx ends. Each call uses a new
 // connection, because replicas come and go while an installation starts.
 func (a *replicaClient) keepTrying(ctx context.Context, try func() error) (last error) {
 	for {

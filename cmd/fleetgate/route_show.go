@@ -47,7 +47,8 @@ func newRouteShow(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// routeGraphs returns the graphs of the routes that have a name and pass the filters, or an error if there is none.
+// routeGraphs returns the graphs of the routes that have the given name and match the filters, or an error if there are
+// none.
 func (a *replicaClient) routeGraphs(ctx context.Context, f *listFlags, arg string) (found list[api.Graph], v api.View,
 	err error) {
 	q := api.HistoryQuery{Name: arg}
@@ -79,22 +80,22 @@ func (a *replicaClient) routeGraphs(ctx context.Context, f *listFlags, arg strin
 		}
 	}
 	if len(found.Items) == 0 {
-		return found, v, a.unknownRoute(ctx, f, arg)
+		return found, v, a.unknownRouteError(ctx, f, arg)
 	}
 	return found, v, nil
 }
 
-// unknownRoute returns the error for a route that was not found, with the most similar name.
-func (a *replicaClient) unknownRoute(ctx context.Context, f *listFlags, arg string) error {
-	v, _ := a.view(ctx, routes().query(f)) // only for the hint
+// unknownRouteError returns the error for a route that was not found. The error suggests the most similar name.
+func (a *replicaClient) unknownRouteError(ctx context.Context, f *listFlags, arg string) error {
+	v, _ := a.view(ctx, routes().query(f)) // The view serves only for the suggestion, so errors are ignored.
 	names := routes().names()
 	if !strings.Contains(arg, "/") {
-		names = names.bare()
+		names = names.withoutKinds()
 	}
-	return knownName("route", arg, slices.DeleteFunc(names.of(v), func(name string) bool { return name == arg }))
+	return knownName("route", arg, slices.DeleteFunc(names.extract(v), func(name string) bool { return name == arg }))
 }
 
-// line prints one indented line, whatever its arguments contain.
+// line prints one indented line. It removes line breaks from the arguments, and escapes control characters.
 func (t terminal) line(depth int, format string, args ...any) {
 	_, _ = fmt.Fprintln(t.out, strings.Repeat("  ", depth)+escape.Line(fmt.Sprintf(format, args...)))
 }

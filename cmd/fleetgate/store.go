@@ -27,7 +27,7 @@ import (
 
 // newStoreCommand returns `fleetgate store`, whose subcommands read files instead of asking replicas.
 func newStoreCommand(t terminal) *cobra.Command {
-	var key keyFlags
+	var key decryptFlags
 	var format string
 	check := &cobra.Command{
 		Use:   "check PATH",
@@ -45,13 +45,13 @@ func newStoreCommand(t terminal) *cobra.Command {
 	check.RunE = func(_ *cobra.Command, args []string) error {
 		report, err := checkPath(t, args[0], key)
 		if err != nil {
-			return aboutFile(args[0], err)
+			return wrapFileError(args[0], err)
 		}
 		if format != "" {
 			return printList(t.out, format, report, &table.Table{}, "")
 		}
 		_, _ = fmt.Fprintf(t.out, "%s is intact.\n\n", args[0])
-		return printReport(t.out, report, t.now())
+		return printStoreReport(t.out, report, t.now())
 	}
 	cmd := &cobra.Command{Use: "store", Short: "Check stores and backups offline", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
@@ -59,16 +59,16 @@ func newStoreCommand(t terminal) *cobra.Command {
 	return cmd
 }
 
-// keyFlags are the flags of commands that read a backup.
-type keyFlags struct{ passphraseFile, identityFile string }
+// decryptFlags holds the flags of the commands that decrypt a backup.
+type decryptFlags struct{ passphraseFile, identityFile string }
 
-func (k *keyFlags) add(fs *pflag.FlagSet) {
+func (k *decryptFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&k.passphraseFile, "passphrase-file", "", "decrypt the backup with the passphrase in this file")
 	fs.StringVar(&k.identityFile, "identity-file", "", "decrypt the backup with a private key of age in this file")
 }
 
 // open decrypts, unpacks and verifies a backup.
-func (k keyFlags) open(in io.Reader) (*backup.Backup, error) {
+func (k decryptFlags) open(in io.Reader) (*backup.Backup, error) {
 	key, err := backup.NewKey(k.passphraseFile, k.identityFile)
 	if err != nil {
 		return nil, usageError{err}
@@ -80,7 +80,7 @@ func (k keyFlags) open(in io.Reader) (*backup.Backup, error) {
 	return backup.Open(archive)
 }
 
-func checkPath(t terminal, path string, key keyFlags) (api.StoreReport, error) {
+func checkPath(t terminal, path string, key decryptFlags) (api.StoreReport, error) {
 	if path == "-" {
 		return checkBackup(t.in, key)
 	}
@@ -98,39 +98,39 @@ func checkPath(t terminal, path string, key keyFlags) (api.StoreReport, error) {
 		if summary, err = replica.DataDir(path).Check(); errors.Is(err, fs.ErrNotExist) {
 			err = withHint(err, "name the --data-dir of a replica, or a file")
 		}
-	case backup.IsEncrypted(in) || key != keyFlags{}:
+	case backup.IsEncrypted(in) || key != decryptFlags{}:
 		return checkBackup(in, key)
 	default:
 		summary, err = store.Inspect(f)
 	}
-	return reportOf(summary, backup.Header{}), err
+	return newStoreReport(summary, backup.Header{}), err
 }
 
-func checkBackup(in io.Reader, key keyFlags) (api.StoreReport, error) {
+func checkBackup(in io.Reader, key decryptFlags) (api.StoreReport, error) {
 	b, err := key.open(in)
 	if err != nil {
 		return api.StoreReport{}, err
 	}
-	return reportOf(b.Summary, b.Header), b.Close()
+	return newStoreReport(b.Summary, b.Header), b.Close()
 }
 
-// finding is an error with exit code 2.
-type finding struct{ error }
+// findingError wraps an error so that the command exits with code 2.
+type findingError struct{ error }
 
-func (finding) Is(target error) bool { return target == errFindings }
+func (findingError) Is(target error) bool { return target == errFindings }
 
-// aboutFile names the file that an error is about, and makes the error a finding if the file is at fault.
-func aboutFile(path string, err error) error {
+// wrapFileError adds a file's path to an error. It returns a findingError if the file is damaged or is not a backup.
+func wrapFileError(path string, err error) error {
 	switch {
 	case errors.Is(err, store.ErrCorrupt), errors.Is(err, group.ErrDamaged):
-		return finding{fmt.Errorf("%s is damaged: %w", path, err)}
-	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrForeign):
-		return finding{fmt.Errorf("%s: %w", path, err)}
+		return findingError{fmt.Errorf("%s is damaged: %w", path, err)}
+	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrNotBackup):
+		return findingError{fmt.Errorf("%s: %w", path, err)}
 	}
 	return fmt.Errorf("%s: %w", path, err)
 }
 
-func reportOf(s store.Summary, h backup.Header) api.StoreReport {
+func newStoreReport(s store.Summary, h backup.Header) api.StoreReport {
 	r := api.StoreReport{APIVersion: api.Version, Kind: "StoreReport", Group: s.Group, Level: s.Level, Index: s.Index,
 		Records: s.Records, History: s.History, Rollbacks: s.Rollbacks, Clusters: []api.StoredCluster{},
 		Created: h.Created, Version: h.Version, Keys: slices.Sorted(maps.Keys(h.Keys))}
@@ -146,11 +146,11 @@ func reportOf(s store.Summary, h backup.Header) api.StoreReport {
 	return r
 }
 
-func printReport(w io.Writer, r api.StoreReport, now time.Time) error {
-	t := &table.Table{Head: []string{"GROUP", graphic(orNone(r.Group))}}
+func printStoreReport(w io.Writer, r api.StoreReport, now time.Time) error {
+	t := &table.Table{Head: []string{"GROUP", replaceNonGraphic(orNone(r.Group))}}
 	if !r.Created.IsZero() {
 		t.Add([]string{"taken", fmt.Sprintf("%s, %s ago, by version %s", r.Created.Format(time.RFC3339),
-			table.Age(now, r.Created.Unix()), graphic(r.Version))})
+			table.Age(now, r.Created.Unix()), replaceNonGraphic(r.Version))})
 		t.Add([]string{"keys", orNone(strings.Join(r.Keys, ", "))})
 	}
 	t.Add([]string{"format level", fmt.Sprint(r.Level)})
@@ -159,13 +159,13 @@ func printReport(w io.Writer, r api.StoreReport, now time.Time) error {
 	t.Add([]string{"history", fmt.Sprint(r.History)})
 	t.Add([]string{"rollbacks", fmt.Sprint(r.Rollbacks)})
 	for _, c := range r.Clusters {
-		t.Add([]string{"cluster " + graphic(c.Name), graphic(describeStored(c, now))})
+		t.Add([]string{"cluster " + replaceNonGraphic(c.Name), replaceNonGraphic(describeStoredCluster(c, now))})
 	}
 	return t.Write(w, false)
 }
 
-// graphic replaces the characters of a file's text that would control a terminal.
-func graphic(text string) string {
+// replaceNonGraphic replaces non-graphic characters, so that text from a file cannot control the terminal.
+func replaceNonGraphic(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
 			return unicode.ReplacementChar
@@ -174,8 +174,8 @@ func graphic(text string) string {
 	}, text)
 }
 
-// describeStored says whether a cluster can be read with its stored registration, and what to do if not.
-func describeStored(c api.StoredCluster, now time.Time) string {
+// describeStoredCluster says whether a cluster's stored registration is still usable, and what to do if it is not.
+func describeStoredCluster(c api.StoredCluster, now time.Time) string {
 	text := "its credentials do not expire"
 	if at := c.Expires.Format(time.RFC3339); c.Expires.After(now) {
 		text = "its credentials expire at " + at

@@ -41,7 +41,7 @@ func newUpgradeStatus(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		changes, err := a.changesOfFinish(cmd.Context(), f, true)
+		changes, err := a.pendingUpgradeChanges(cmd.Context(), f, true)
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		changes, err := a.changesOfFinish(cmd.Context(), f, q.Force)
+		changes, err := a.pendingUpgradeChanges(cmd.Context(), f, q.Force)
 		if err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (a *replicaClient) finishUpgrade(ctx context.Context, f api.Format, q api.F
 	return raised, err
 }
 
-// awaitFormat returns the leader's Format once it is as wanted, or after the timeout.
+// awaitFormat returns the leader's Format once it satisfies wanted, or when the timeout expires.
 func (a *replicaClient) awaitFormat(ctx context.Context, timeout time.Duration,
 	wanted func(api.Format) bool) (api.Format, error) {
 	var v api.View

@@ -13,57 +13,60 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// searchTimeout limits the wait for the objects that an upgrade affects. A replica reads all its routes to find them.
-const searchTimeout = time.Minute
+// upgradeChangesTimeout limits the wait for the list of objects that an upgrade affects. A replica reads all its routes
+// to find them.
+const upgradeChangesTimeout = time.Minute
 
-// errCannotName means that the replicas do not know the changes of this release.
-var errCannotName = errors.New("the objects that this release answers differently can be named once all replicas " +
+// errChangesUnknown means that the replicas are too old to list the changes in this release.
+var errChangesUnknown = errors.New("the objects that this release answers differently can be named once all replicas " +
 	"run it: run fleetgate check again then. " +
 	"Those changes wait for fleetgate upgrade finish; the manual lists the ones that come at once")
 
-// comingChanges returns what finishing the upgrade changes for the objects of all member clusters.
-func (a *replicaClient) comingChanges(ctx context.Context, f *api.Format,
+// fetchUpgradeChanges returns the changes in behaviour that finishing the upgrade causes for the objects of all member
+// clusters.
+func (a *replicaClient) fetchUpgradeChanges(ctx context.Context, f *api.Format,
 	timeout time.Duration) (changes []api.ComingChange, _ error) {
 	switch {
 	case f != nil && f.Level >= max(f.Target, format.Newest):
 		return nil, nil
 	case f == nil || f.Target < format.Newest:
-		return nil, errCannotName
+		return nil, errChangesUnknown
 	}
 	c := *a.client()
 	c.Timeout = timeout
 	err := c.Read(ctx, "/v1/upgrade/changes", &changes)
 	if errors.Is(err, client.ErrUnknownCommand) {
-		return nil, errCannotName
+		return nil, errChangesUnknown
 	}
 	return changes, a.explain(err)
 }
 
-// changesOfFinish is like comingChanges, for the upgrade that the replicas are in. Replicas that cannot name the
-// objects cause only a notice, and so does any other failure if optional is set.
-func (a *replicaClient) changesOfFinish(ctx context.Context, f api.Format, optional bool) ([]api.ComingChange, error) {
+// pendingUpgradeChanges is like fetchUpgradeChanges, but only for an upgrade that is in progress. If the replicas
+// cannot list the changes, it prints a notice instead of failing. If optional is set, it treats every error that way.
+func (a *replicaClient) pendingUpgradeChanges(ctx context.Context, f api.Format,
+	optional bool) ([]api.ComingChange, error) {
 	if f.Level >= f.Target {
 		return nil, nil
 	}
-	changes, err := a.comingChanges(ctx, &f, searchTimeout)
-	if errors.Is(err, errCannotName) || err != nil && optional {
+	changes, err := a.fetchUpgradeChanges(ctx, &f, upgradeChangesTimeout)
+	if errors.Is(err, errChangesUnknown) || err != nil && optional {
 		a.notice("%v", err)
 		return nil, nil
 	}
 	return changes, err
 }
 
-// checkChanges returns the point of `fleetgate check` about the changes that come with `upgrade finish`. They do not
-// stand in the way of an upgrade, so it fails only if the replicas do not answer.
+// checkChanges returns the `fleetgate check` result for the changes that `upgrade finish` will activate. The changes do
+// not block an upgrade, so the check fails only if the replicas do not respond.
 func checkChanges(changes []api.ComingChange, err error) api.CheckPoint {
 	const what = "upgrade finish"
 	switch {
 	case err != nil:
-		return checkPoint(what, errors.Is(err, errCannotName), err.Error(), "see fleetgate status")
+		return newCheckPoint(what, errors.Is(err, errChangesUnknown), err.Error(), "see fleetgate status")
 	case len(changes) == 0:
-		return checkPoint(what, true, "changes the answers of no object", "")
+		return newCheckPoint(what, true, "changes the answers of no object", "")
 	}
-	return checkPoint(what, true, "changes the answers of the objects below: prepare them before you run it", "")
+	return newCheckPoint(what, true, "changes the answers of the objects below: prepare them before you run it", "")
 }
 
 // printChanges prints each change with its objects.
@@ -79,14 +82,14 @@ func printChanges(w io.Writer, changes []api.ComingChange) {
 	}
 }
 
-// printUnfinishedUpgrade adds an unfinished upgrade to the output of `fleetgate status`. That is no problem: the
-// operator decides how long the way back stays open.
+// printUnfinishedUpgrade adds an unfinished upgrade to the output of `fleetgate status`. An unfinished upgrade is not a
+// finding, because the operator decides how long a downgrade stays possible.
 func (a *replicaClient) printUnfinishedUpgrade(ctx context.Context, f *api.Format) {
 	if f == nil || f.Level >= f.Target {
 		return
 	}
 	printFormat(a.out, *f)
-	changes, err := a.comingChanges(ctx, f, 0)
+	changes, err := a.fetchUpgradeChanges(ctx, f, 0)
 	if err != nil {
 		_, _ = fmt.Fprintln(a.out, "finishing it may change the answers of some objects: see fleetgate upgrade status")
 	}

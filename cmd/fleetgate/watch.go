@@ -18,35 +18,35 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// watchEvent is what -w prints for a change, like a watch of Kubernetes.
+// watchEvent is the output of -w for one change. It is modelled on a Kubernetes watch event.
 type watchEvent[T any] struct {
 	Type   string `json:"type"` // ADDED, MODIFIED or DELETED
 	Object T      `json:"object"`
 }
 
-// watcher prints how the items of a list change.
+// watcher prints the changes to the items of a list.
 type watcher[T any] struct {
 	listing[T]
-	a      *replicaClient
+	client *replicaClient
 	format string
 	scope  scope
-	known  map[string]watched[T] // by identity
-	widths []int                 // of the table's columns so far; nil = its head has not been printed
+	known  map[string]watchedItem[T] // keyed by the result of identity
+	widths []int                     // column widths so far; nil until the table header is printed
 }
 
-type watched[T any] struct {
+type watchedItem[T any] struct {
 	item T
-	text string // what is shown of it
+	text string // the item's displayText
 }
 
-// watch prints items, and then their changes until ctx ends. It outlasts replicas that fail.
+// watch prints the items, and then their changes until ctx ends. It keeps retrying when replicas fail.
 func (l listing[T]) watch(ctx context.Context, a *replicaClient, f *listFlags, s scope, items []T) error {
-	w := watcher[T]{listing: l, a: a, format: f.format, scope: s}
+	w := watcher[T]{listing: l, client: a, format: f.format, scope: s}
 	for {
 		if err := w.print(w.update(items)); err != nil {
 			return err
 		}
-		// Each answer has the whole list, so a long one is requested less often.
+		// Each response holds the whole list, so a long list is polled less often.
 		pause := 200*time.Millisecond + time.Duration(len(items))*100*time.Microsecond
 		outdated := false
 		for err := errNotYet; err != nil; pause = time.Second {
@@ -55,7 +55,7 @@ func (l listing[T]) watch(ctx context.Context, a *replicaClient, f *listFlags, s
 				return nil
 			case <-time.After(pause):
 			}
-			if items, err = l.next(ctx, a, f); err != nil && ctx.Err() == nil && !outdated {
+			if items, err = l.pollItems(ctx, a, f); err != nil && ctx.Err() == nil && !outdated {
 				outdated = true
 				_, _ = fmt.Fprintln(a.err, "notice: the list may be out of date:", escape.Line(err.Error()))
 			}
@@ -66,28 +66,29 @@ func (l listing[T]) watch(ctx context.Context, a *replicaClient, f *listFlags, s
 	}
 }
 
-// next returns the items, once they may have changed.
-func (l listing[T]) next(ctx context.Context, a *replicaClient, f *listFlags) ([]T, error) {
-	if l.page == "" { // a page may change while the view does not
+// pollItems waits until the items may have changed, and returns them.
+func (l listing[T]) pollItems(ctx context.Context, a *replicaClient, f *listFlags) ([]T, error) {
+	if l.page == "" { // Long-poll only for items from the view. A separate API path may change while the view does not.
 		a.group.Wait = 10 * time.Second
 	}
 	v, err := a.view(ctx, l.query(f))
 	switch {
-	case err != nil: // the token may have expired
+	case err != nil: // Reconnect, because the token may have expired.
 		a.group = client.Client{Timeout: a.group.Timeout}
 		return nil, err
-	case v.Edge == nil && (v.Leader == "" || v.Notice != ""): // what this replica does not know would look deleted
+	case v.Edge == nil && (v.Leader == "" || v.Notice != ""):
+		// Items that this replica does not know about would look deleted.
 		return nil, errors.New(cmp.Or(v.Notice, errNoLeader.Error()))
 	}
 	return l.items(ctx, a, f, v)
 }
 
-// update records the current items, and returns how they differ from the previous ones.
+// update records the current items, and returns the differences from the previous items.
 func (w *watcher[T]) update(items []T) (events []watchEvent[T]) {
 	before := w.known
-	w.known = make(map[string]watched[T], len(items))
+	w.known = make(map[string]watchedItem[T], len(items))
 	for _, item := range items {
-		id, now := w.identity(item), watched[T]{item, w.shown(item)}
+		id, now := w.identity(item), watchedItem[T]{item, w.displayText(item)}
 		if old, ok := before[id]; !ok {
 			events = append(events, watchEvent[T]{"ADDED", item})
 		} else if old.text != now.text {
@@ -113,13 +114,13 @@ func (w *watcher[T]) identity(item T) string {
 	return cluster + "/" + namespace + "/" + w.name(item)
 }
 
-// shown returns a text that changes when the output for an item does, but not with its age.
-func (w *watcher[T]) shown(item T) string {
+// displayText returns a text that changes whenever the output for an item changes, ignoring the item's age.
+func (w *watcher[T]) displayText(item T) string {
 	if w.format == "" || w.format == "wide" {
 		_, rows := w.table([]T{item}, time.Unix(0, 0), w.scope).Cells(w.scope.wide)
 		return fmt.Sprintf("%q", rows)
 	}
-	text, _ := json.Marshal(item) // it was decoded from JSON
+	text, _ := json.Marshal(item) // cannot fail: the item was decoded from JSON
 	return string(text)
 }
 
@@ -129,12 +130,12 @@ func (w *watcher[T]) print(events []watchEvent[T]) (err error) {
 	}
 	for _, e := range events {
 		if w.format == "yaml" {
-			_, _ = fmt.Fprintln(w.a.out, "---")
+			_, _ = fmt.Fprintln(w.client.out, "---")
 		}
 		if w.format == "name" {
-			_, err = fmt.Fprintln(w.a.out, escape.Line(w.name(e.Object)))
+			_, err = fmt.Fprintln(w.client.out, escape.Line(w.name(e.Object)))
 		} else {
-			err = printList(w.a.out, w.format, e, nil, "")
+			err = printList(w.client.out, w.format, e, nil, "")
 		}
 		if err != nil {
 			return err
@@ -143,16 +144,16 @@ func (w *watcher[T]) print(events []watchEvent[T]) (err error) {
 	return nil
 }
 
-// printRows continues the table. Its columns only ever become wider.
+// printRows appends rows to the table. Columns may grow, but never shrink.
 func (w *watcher[T]) printRows(events []watchEvent[T]) error {
 	var lines [][]string
 	if w.widths == nil {
-		head, _ := w.table(nil, w.a.now(), w.scope).Cells(w.scope.wide)
+		head, _ := w.table(nil, w.client.now(), w.scope).Cells(w.scope.wide)
 		lines, w.widths = append(lines, slices.Insert(head, 0, "EVENT")), make([]int, len(head)+1)
 		w.widths[0] = len("MODIFIED")
 	}
 	for _, e := range events {
-		_, rows := w.table([]T{e.Object}, w.a.now(), w.scope).Cells(w.scope.wide)
+		_, rows := w.table([]T{e.Object}, w.client.now(), w.scope).Cells(w.scope.wide)
 		for _, row := range rows {
 			lines = append(lines, slices.Insert(row, 0, e.Type))
 		}
@@ -166,7 +167,7 @@ func (w *watcher[T]) printRows(events []watchEvent[T]) error {
 		for i, c := range cells {
 			cells[i] = fmt.Sprintf("%-*s", w.widths[i], c)
 		}
-		if _, err := fmt.Fprintln(w.a.out, strings.TrimRight(strings.Join(cells, "   "), " ")); err != nil {
+		if _, err := fmt.Fprintln(w.client.out, strings.TrimRight(strings.Join(cells, "   "), " ")); err != nil {
 			return err
 		}
 	}

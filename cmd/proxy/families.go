@@ -7,9 +7,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// ownFamilies returns the families in which this pod has an address. Pods of IPv4 clusters often have a link-local
-// IPv6 address, which leads nowhere. A link-local IPv4 address does count: pods of IPv6 clusters on EKS reach IPv4
-// hosts with one.
+// ownFamilies returns the IP families in which this pod has an address. It ignores link-local IPv6 addresses, which
+// pods in IPv4 clusters often have but cannot use. A link-local IPv4 address does count, because pods in IPv6 clusters
+// on EKS use one to reach IPv4 hosts.
 func ownFamilies() (f xds.Families, err error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
@@ -27,7 +27,7 @@ func ownFamilies() (f xds.Families, err error) {
 	return f, nil
 }
 
-// familiesNamed returns the families with the given names.
+// familiesNamed parses the names of IP families, as given to --ip-families.
 func familiesNamed(names []string) (f xds.Families, err error) {
 	for _, name := range names {
 		switch name {

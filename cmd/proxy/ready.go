@@ -12,30 +12,30 @@ import (
 	"time"
 )
 
-// Envoy's admin interface shares a thread with the loading of configuration, which takes seconds for a listener with
-// thousands of tenants. Its workers serve meanwhile. All Envoys of a fleet load at the same time, so if silence made
-// them unready, the load balancer would lose them all.
+// Envoy's admin interface runs on the thread that loads configuration. Loading takes seconds for a listener with
+// thousands of tenants, while the worker threads keep serving. All Envoys of a fleet load at the same time. If a probe
+// timeout made them unready, the load balancer would lose all of them at once.
 const (
-	answerWithin = 2 * time.Second // less than the timeout of the kubelet's probe
-	busyAtMost   = time.Minute
+	readyTimeout = 2 * time.Second // less than the timeout of the kubelet's probe
+	maxBusyTime  = time.Minute
 )
 
 // readiness records whether an Envoy was ready before it stopped answering.
 type readiness struct {
-	socket string        // path of the admin socket, which each Envoy creates anew
-	within time.Duration // 0 = answerWithin
+	socket  string        // path of the admin socket, which each Envoy creates anew
+	timeout time.Duration // 0 means readyTimeout
 
-	mu      sync.Mutex
-	readyAt time.Time // time of the last answer; zero if that was not "ready"
-	created time.Time // creation time of the socket that gave this answer
+	mu              sync.Mutex
+	readyAt         time.Time // time of the last answer; zero if that was not "ready"
+	socketCreatedAt time.Time // creation time of the socket that gave this answer
 }
 
-// serveReady answers whether Envoy is ready.
+// serveReady answers a readiness probe. An Envoy that is too busy to respond stays ready for up to maxBusyTime.
 func (w *watch) serveReady(out http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(w.ready.within, answerWithin))
+	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(w.ready.timeout, readyTimeout))
 	defer cancel()
 	created := w.ready.socketCreated()
-	status, state, err := w.askReady(ctx)
+	status, state, err := w.probeEnvoy(ctx)
 	switch busy := ctx.Err() != nil; {
 	case err != nil && busy && w.ready.wasReady(time.Now()):
 		status, state = http.StatusOK, "LIVE, and busy\n"
@@ -43,14 +43,14 @@ func (w *watch) serveReady(out http.ResponseWriter, r *http.Request) {
 		status, state = http.StatusServiceUnavailable, "Envoy does not answer: "+err.Error()+"\n"
 		fallthrough
 	default:
-		w.ready.note(status == http.StatusOK, created)
+		w.ready.recordProbe(status == http.StatusOK, created)
 	}
 	out.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	out.WriteHeader(status)
 	_, _ = fmt.Fprint(out, state)
 }
 
-func (w *watch) askReady(ctx context.Context) (status int, state string, err error) {
+func (w *watch) probeEnvoy(ctx context.Context) (status int, state string, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/ready", nil)
 	if err != nil {
 		return 0, "", err
@@ -63,20 +63,20 @@ func (w *watch) askReady(ctx context.Context) (status int, state string, err err
 	return resp.StatusCode, string(body), errors.Join(err, resp.Body.Close())
 }
 
-func (r *readiness) note(ready bool, created time.Time) {
+func (r *readiness) recordProbe(ready bool, created time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.readyAt, r.created = (time.Time{}), created
+	r.readyAt, r.socketCreatedAt = (time.Time{}), created
 	if ready {
 		r.readyAt = time.Now()
 	}
 }
 
-// wasReady reports whether the Envoy that runs now has said a short while ago that it is ready.
+// wasReady reports whether the current Envoy process reported ready within the last maxBusyTime.
 func (r *readiness) wasReady(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return now.Sub(r.readyAt) < busyAtMost && !r.created.IsZero() && r.created.Equal(r.socketCreated())
+	return now.Sub(r.readyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() && r.socketCreatedAt.Equal(r.socketCreated())
 }
 
 func (r *readiness) socketCreated() time.Time {

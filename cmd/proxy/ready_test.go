@@ -39,9 +39,9 @@ func TestABusyEnvoyStaysReady(t *testing.T) {
 	expect := func(when string, says int32, want int) {
 		t.Helper()
 		answer.Store(says)
-		w.ready.within = time.Minute
+		w.ready.timeout = time.Minute
 		if says == silent {
-			w.ready.within = 10 * time.Millisecond
+			w.ready.timeout = 10 * time.Millisecond
 		}
 		got := httptest.NewRecorder()
 		w.handler().ServeHTTP(got, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/ready", nil))
@@ -52,7 +52,7 @@ func TestABusyEnvoyStaysReady(t *testing.T) {
 	expect("busy with its start", silent, 503)
 	expect("ready", 200, 200)
 	expect("busy", silent, 200)
-	if w.ready.wasReady(time.Now().Add(busyAtMost)) {
+	if w.ready.wasReady(time.Now().Add(maxBusyTime)) {
 		t.Error("an Envoy that hangs stays ready")
 	}
 	expect("unready", 503, 503)

@@ -15,18 +15,19 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/view"
 )
 
-// serveAdmin starts the server of the admin port, which has no endpoints until openOnceLoaded.
+// serveAdmin starts the HTTP server on the admin port. The server has no endpoints until openOnceLoaded adds them.
 func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), err error) {
-	users, secure, err := r.protectAdmin()
+	users, secure, err := r.adminSecurity()
 	if err != nil {
 		return nil, nil, err
 	}
 	port = admin.NewServer(users, r.log)
-	port.Obstacle = r.membership.Obstacle
+	port.StartupError = r.membership.OpenError
 	server := &http.Server{Handler: port, TLSConfig: secure, ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug)}
-	if secure != nil { // it limits the TLS handshake too, for which the kubelet's probes wait this long on a slow node
+	// ReadHeaderTimeout also limits the TLS handshake, and the kubelet's probes wait this long for it on a slow node.
+	if secure != nil {
 		server.ReadHeaderTimeout = 30 * time.Second
 	}
 	limitConnections(server)
@@ -40,9 +41,9 @@ func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), 
 	return port, func() { _ = server.Close() }, nil
 }
 
-// protectAdmin returns the users of the home cluster and the TLS settings of the admin port, or neither outside of
-// Kubernetes.
-func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
+// adminSecurity returns the authorizer and the TLS configuration for the admin port. The authorizer checks tokens with
+// the home cluster. Outside Kubernetes, both are nil.
+func (r *replica) adminSecurity() (admin.Authorizer, *tls.Config, error) {
 	if r.cfg.HomeNamespace == "" {
 		return nil, nil, nil
 	}
@@ -57,25 +58,25 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 	return users, r.peers.PublicServerConfig("h2", "http/1.1"), nil
 }
 
-// makeAdmin creates the parts that answer on the admin port.
+// makeAdmin creates the components that serve the admin port.
 func (r *replica) makeAdmin() {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership),
-		Open: r.keys.Key.Open}
+		Decrypt: r.keys.Key.Open}
 	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
 		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
-		Rollouts: r.queues.Rollouts, Describe: r.role.describe, Log: r.log}
-	r.views = admin.Views{Compose: r.view.Compose, Following: r.membership.Following, Proxies: r.xds.Proxies,
+		Rollouts: r.queues.Rollouts, AddRoleInfo: r.role.describe, Log: r.log}
+	r.views = admin.Views{Compose: r.view.Compose, GroupIfFollower: r.membership.Following, Proxies: r.xds.Proxies,
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	r.makeOperator()
-	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.Require, r.log)
+	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.RequireGroup, r.log)
 }
 
-// makeOperator creates the parts that answer the requests of operators.
+// makeOperator creates the components that handle operators' requests.
 func (r *replica) makeOperator() {
 	r.operator = &operate.Operator{Store: r.db, Pipeline: r.pipe, Registry: r.registry, Membership: r.membership,
 		TouchFleet: r.statuses.TouchFleet}
-	r.operator.Planner.Live, r.operator.Planner.Elsewhere = r.liveState, r.operator.PlanElsewhere
-	r.restorer = &operate.Restorer{AtHome: r.cfg.atHome(), Key: r.keys.Key, Config: r.groupConfig,
+	r.operator.Planner.Live, r.operator.Planner.FindRemote = r.liveState, r.operator.RemotePlanner
+	r.restorer = &operate.Restorer{InHomeCluster: r.cfg.atHome(), Key: r.keys.Key, Config: r.groupConfig,
 		Marker: r.cfg.marker, Request: DataDir(r.cfg.DataDir).RequestRestore, Log: r.log}
 }

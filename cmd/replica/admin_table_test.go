@@ -53,9 +53,9 @@ func TestPermissionsAreThoseOfTheClusterRoles(t *testing.T) {
 		if w.Code == http.StatusUnauthorized {
 			needs = roleFor(t, e)
 		}
-		if needs != e.Needs {
+		if needs != e.Role {
 			t.Errorf("%s needs %q according to deploy/access.yaml, but %q according to its row",
-				e.Route, needs, e.Needs)
+				e.Route, needs, e.Role)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestWebPagesReachNoEndpoint(t *testing.T) {
 func TestQueriesOfReleasesAreAccepted(t *testing.T) {
 	table := theTable()
 	for i := range table {
-		table[i].Handler = admin.Raw("text/plain", http.HandlerFunc(admin.Alive))
+		table[i].Handler = admin.Raw("text/plain", http.HandlerFunc(admin.ServeLiveness))
 	}
 	port := admin.NewServer(nil, slog.Default())
 	port.Open(table, nil)

@@ -11,41 +11,42 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 )
 
-// consoleEndpoints are the console, and what only it and `fleetgate route show` read.
+// consoleEndpoints returns the endpoint for the console's files, and the endpoints that only the console and `fleetgate
+// route show` use.
 func (r *replica) consoleEndpoints() []admin.Endpoint {
 	subject := admin.Parameters{
-		{Name: "cluster", Required: true, About: "of the object"},
-		{Name: "kind", Required: true, About: "Gateway, or the kind of a route"},
-		{Name: "namespace", Required: true, About: "of the object"},
-		{Name: "name", Required: true, About: "of the object"}}
+		{Name: "cluster", Required: true, Doc: "of the object"},
+		{Name: "kind", Required: true, Doc: "Gateway, or the kind of a route"},
+		{Name: "namespace", Required: true, Doc: "of the object"},
+		{Name: "name", Required: true, Doc: "of the object"}}
 	meter := meterOf(r)
 	return []admin.Endpoint{
-		{Route: "GET " + console.Path, Needs: admin.View, About: "The files of the [console](console.md).",
+		{Route: "GET " + console.Path, Role: admin.View, Doc: "The files of the [console](console.md).",
 			Handler: admin.Raw("text/html", console.Files())},
-		{Route: "GET /v1/overview", Needs: admin.View, Handler: admin.Query(api.ParseOverviewQuery, r.survey.Overview),
-			About:      "The worst findings, and a summary of each cluster and Gateway. Its size is bounded.",
-			Parameters: admin.Parameters{inCluster}},
-		{Route: "GET /v1/search", Needs: admin.View, Handler: admin.Query(api.ParseSearchQuery, r.survey.Search),
-			About: "The routes and Gateways of all clusters with a hostname or a name.", Serial: true,
-			Parameters: admin.Parameters{{Name: "q", Required: true, About: "a hostname or a part; * is any text"}}},
-		{Route: "GET /v1/graph", Needs: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
-			About:      "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
+		{Route: "GET /v1/overview", Role: admin.View, Handler: admin.Query(api.ParseOverviewQuery, r.survey.Overview),
+			Doc:        "The worst findings, and a summary of each cluster and Gateway. Its size is bounded.",
+			Parameters: admin.Parameters{clusterParam}},
+		{Route: "GET /v1/search", Role: admin.View, Handler: admin.Query(api.ParseSearchQuery, r.survey.Search),
+			Doc: "The routes and Gateways of all clusters with a hostname or a name.", Serial: true,
+			Parameters: admin.Parameters{{Name: "q", Required: true, Doc: "a hostname or a part; * is any text"}}},
+		{Route: "GET /v1/graph", Role: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
+			Doc:        "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
 			Parameters: subject},
-		{Route: "GET /v1/traffic", Needs: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, meter.Traffic),
-			About: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
+		{Route: "GET /v1/traffic", Role: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, meter.Traffic),
+			Doc: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
 				"first such query.",
 			Parameters: subject},
-		{Route: "GET /v1/certificate", Needs: admin.View, Serial: true,
+		{Route: "GET /v1/certificate", Role: admin.View, Serial: true,
 			Handler: admin.Query(api.ParseCertificateQuery, r.survey.Certificate),
-			About:   "The certificate in a Secret, its problems, and the listeners that serve it.",
+			Doc:     "The certificate in a Secret, its problems, and the listeners that serve it.",
 			Parameters: admin.Parameters{
-				{Name: "cluster", Required: true, About: "of the Secret"},
-				{Name: "namespace", Required: true, About: "of the Secret"},
-				{Name: "name", Required: true, About: "of the Secret"}}},
+				{Name: "cluster", Required: true, Doc: "of the Secret"},
+				{Name: "namespace", Required: true, Doc: "of the Secret"},
+				{Name: "name", Required: true, Doc: "of the Secret"}}},
 	}
 }
 
-// surveySource returns what the survey reads of this replica.
+// surveySource returns the parts of this replica's state that the diagnostics in package survey read.
 func (r *replica) surveySource() survey.Source {
 	written := func(cluster string) member.Source {
 		if !r.statuses.Writes(cluster) {
@@ -53,20 +54,21 @@ func (r *replica) surveySource() survey.Source {
 		}
 		return r.registry.Source(cluster)
 	}
-	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due, Log: r.log, Open: r.keys.Key.Open,
-		Leads: r.statuses.Leading, Writes: func() bool { return len(r.statuses.Written()) > 0 }, Cluster: written,
+	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, RequiredIndex: r.pipe.Due, Log: r.log,
+		Decrypt: r.keys.Key.Open, Leads: r.statuses.Leading,
+		Writes: func() bool { return len(r.statuses.WrittenClusters()) > 0 }, Cluster: written,
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 }
 
-// meterOf returns the Meter that asks the agents of all replicas for their counters.
+// meterOf returns a Meter that collects request counters from the agents connected to all replicas.
 func meterOf(r *replica) rates.Meter {
 	edges := func(ctx context.Context, fleet string, question []byte) [][]byte {
-		if _, err := r.membership.Require(); err != nil || r.feed == nil { // feed is set before the replica joins
+		if _, err := r.membership.RequireGroup(); err != nil || r.feed == nil { // feed is set before the replica joins
 			return nil
 		}
 		return r.feed.AskAgents(ctx, fleet, question)
 	}
 	own := rates.Agents{Ask: r.xds.AskAgents, AskEdges: edges}
-	return rates.Meter{Graph: r.survey.Graph, Own: own, Member: r.membership.Require,
+	return rates.Meter{Graph: r.survey.Graph, Own: own, Member: r.membership.RequireGroup,
 		Replicas: r.operator.ReplicaIDs, Log: r.log}
 }

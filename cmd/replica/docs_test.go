@@ -18,7 +18,7 @@ import (
 
 // TestDocsOfAdminRoutes generates the reference of the endpoints.
 func TestDocsOfAdminRoutes(t *testing.T) {
-	readme.Generated(t, "../../deploy/docs/admin-api.md", "routes", readme.Table(admin.Reference(theTable())))
+	readme.Generated(t, "../../deploy/docs/admin-api.md", "routes", readme.Table(admin.ReferenceTable(theTable())))
 }
 
 // described matches the text of a prometheus.Desc, which has no other way to tell its parts.

@@ -5,7 +5,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// globalsOf returns the controller of a replica's global policies, once its statuses are attached.
+// globalsOf returns a new controller for global policies. r.statuses must already be attached.
 func globalsOf(r *replica) *globals.Controller {
 	home := func() globals.Home {
 		if named, err := globals.ParseHome(r.cfg.GlobalPoliciesFrom); err == nil {

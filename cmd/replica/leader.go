@@ -16,7 +16,7 @@ import (
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
 func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Rotator, envoys *fleets.Manager) {
 	r.log.Info("leading the group")
-	s.BeginTerm() // The status writer asks which sessions are live, so this comes first.
+	s.BeginTerm() // The status writer needs to know which sessions are live, so this call comes first.
 	term, progress := s.Group.Term(), r.statuses.State.Progress
 	r.statuses.BeginTerm(term)
 	ctx = writers.FenceLeader(ctx, s.Group, term)
@@ -29,7 +29,7 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("rolling global policies out", policies.Run)
 	run("maintaining pins and rollbacks", onceAssembled(s.Versions.Maintain))
 	run("collecting the reports of replicas", func(ctx context.Context) { r.statuses.CollectReports(ctx, s.Leader) })
-	run("directing the writers", func(ctx context.Context) { r.writers.Lead(ctx, term, leaderParts(r, s)) })
+	run("directing the writers", func(ctx context.Context) { r.writers.Lead(ctx, term, writersLeaderConfig(r, s)) })
 	run("timing changes", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
 			r.statuses.Tracker.Run(ctx)
@@ -45,19 +45,19 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 		r.statuses.RecordCrashes(ctx, s.Group)
 	}))
 	run("rotating keys", onceAssembled(rotator.Lead))
-	run("following certificates", r.followCertificates)
+	run("following certificates", r.trackCertificateExpiry)
 	run("holding the installation", onceAssembled(r.uninstall.Lead))
-	run("leading member clusters", onceAssembled(r.registry.Lead))
+	run("leading member clusters", onceAssembled(r.registry.RunLeaderTasks))
 	run("removing former members", s.RemoveNonMembers)
 	wg.Wait()
 	r.statuses.EndTerm()
 	r.log.Info("no longer leading")
 }
 
-func leaderParts(r *replica, s *session.Session) writers.LeaderParts {
-	return writers.LeaderParts{Session: s.ID, Group: s.Group, Named: s.Leader.Writers, Applied: r.db.Applied,
+func writersLeaderConfig(r *replica, s *session.Session) writers.LeaderConfig {
+	return writers.LeaderConfig{Session: s.ID, Group: s.Group, Assignments: s.Leader.Writers, Applied: r.db.Applied,
 		AwaitReports: r.statuses.AwaitReports, Subscribe: r.statuses.State.Progress.Subscribe, Verdicts: r.dns.Verdicts,
-		News: r.statuses.NoteObserved}
+		ViewChanged: r.statuses.CountChange}
 }
 
 func (r *replica) dnsClient() (dns.Client, error) {

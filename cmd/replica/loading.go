@@ -10,11 +10,12 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// A replica joins the group and serves proxies while it still loads the member clusters on its disk. Whatever looks at
-// all clusters waits for the last one, because it would take the others for absent: the admin port, most calls of other
-// replicas, and most tasks of the leader.
+// A replica joins the group and serves proxies while it is still loading member clusters from its disk. Code that looks
+// at all clusters must wait until the last one is loaded, or it would treat the unloaded clusters as absent. This
+// applies to the admin port, most calls from other replicas, and most of the leader's tasks.
 
-// openOnceLoaded opens the endpoints of the admin port, and with them the readiness, once all clusters are loaded.
+// openOnceLoaded waits until all clusters are loaded, and then enables the admin endpoints, including the readiness
+// probe.
 func (r *replica) openOnceLoaded(ctx context.Context, port *admin.Server) error {
 	if err := r.pipe.Await(ctx, 0); err != nil {
 		return err
@@ -25,8 +26,8 @@ func (r *replica) openOnceLoaded(ctx context.Context, port *admin.Server) error 
 	return nil
 }
 
-// afterAssembly returns a wrapper for tasks that begin when all that is in the store has been assembled. Until then, a
-// new leader would act on an older state than its predecessor.
+// afterAssembly returns a wrapper that delays a task until everything in the store has been assembled. Without the
+// delay, a new leader would act on older state than its predecessor.
 func afterAssembly(pipe *serving.Pipeline, db *store.Store) func(func(context.Context)) func(context.Context) {
 	return func(task func(context.Context)) func(context.Context) {
 		return func(ctx context.Context) {
@@ -44,12 +45,14 @@ type loadedMux struct {
 }
 
 // Handle implements call.Mux.
-func (m loadedMux) Handle(name string, h group.Handler) { m.mux.Handle(name, m.waiting(h)) }
+func (m loadedMux) Handle(name string, h group.Handler) { m.mux.Handle(name, m.afterLoad(h)) }
 
 // HandleAction implements call.Mux.
-func (m loadedMux) HandleAction(name string, h group.Handler) { m.mux.HandleAction(name, m.waiting(h)) }
+func (m loadedMux) HandleAction(name string, h group.Handler) {
+	m.mux.HandleAction(name, m.afterLoad(h))
+}
 
-func (m loadedMux) waiting(h group.Handler) group.Handler {
+func (m loadedMux) afterLoad(h group.Handler) group.Handler {
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		if err := m.pipe.Await(ctx, 0); err != nil {
 			return nil, err

@@ -11,14 +11,14 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 )
 
-// measureReplica returns what this replica knows of itself, for a scrape.
+// measureReplica returns this replica's own metrics for a scrape.
 func (r *replica) measureReplica() metrics.Replica {
 	m := metrics.Replica{Applied: r.db.Applied(), FreeBytes: group.FreeBytes(r.cfg.DataDir),
-		XDS: r.xds.Stats(), Refers: r.standing.Standing().Referral.Reason != ""}
+		XDS: r.xds.Stats(), RedirectsProxies: r.standing.Health().Referral.Reason != ""}
 	for _, c := range r.registry.List() {
 		faults := slices.DeleteFunc(c.Problems(), func(p member.Problem) bool { return p.Contained })
 		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(faults)})
-		m.Events += c.Events()
+		m.Events += c.EventCount()
 	}
 	for name, source := range map[string]*pki.Source{"peers": r.peers, "proxies": r.proxies} {
 		key := metrics.Key{Name: name}
@@ -29,7 +29,8 @@ func (r *replica) measureReplica() metrics.Replica {
 	return m
 }
 
-// measureGroup returns what only the leader knows, for a scrape, and false if this replica does not lead.
+// measureGroup returns the metrics of the whole group for a scrape. Only the leader has them, so it returns false on
+// other replicas.
 func (r *replica) measureGroup() (metrics.Group, bool) {
 	if !r.statuses.Leading() {
 		return metrics.Group{}, false
@@ -47,8 +48,8 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	return g, true
 }
 
-// followCertificates keeps the expiry of listeners' certificates in the metrics, until ctx is done.
-func (r *replica) followCertificates(ctx context.Context) {
+// trackCertificateExpiry keeps the expiry metrics of listener certificates up to date until ctx is done.
+func (r *replica) trackCertificateExpiry(ctx context.Context) {
 	if err := r.metrics.Certificates.Follow(ctx, metrics.Secrets{Store: r.db, Open: r.keys.Key.Open}); err != nil {
 		r.log.Error("the metrics lack the expiry of certificates until the next change of leader", "err", err)
 	}

@@ -13,14 +13,14 @@ import (
 
 func (r *replica) planEndpoint() admin.Endpoint {
 	serve := func(w http.ResponseWriter, req *http.Request) { r.operator.Planner.ServeHTTP(w, req) }
-	handler := admin.Raw("application/json", http.HandlerFunc(serve)).Answering(plan.Result{})
-	return admin.Endpoint{Route: "POST /v1/plan", Needs: admin.Operate, Serial: true,
-		About: "What a change would do, for [`fleetgate plan`](plan.md). It writes nothing, and is authorized as " +
+	handler := admin.Raw("application/json", http.HandlerFunc(serve)).WithResponseType(plan.Result{})
+	return admin.Endpoint{Route: "POST /v1/plan", Role: admin.Operate, Serial: true,
+		Doc: "What a change would do, for [`fleetgate plan`](plan.md). It writes nothing, and is authorized as " +
 			"`GET /v1/explain`. The body is the change in JSON, followed by the requests of a log.",
-		Handler: r.inspector.CaughtUp(handler), Parameters: admin.Parameters{admin.IndexParameter}}
+		Handler: r.inspector.WaitForIndex(handler), Parameters: admin.Parameters{admin.IndexParameter}}
 }
 
-// liveState returns what a plan for a member cluster starts from.
+// liveState returns the current state of a member cluster, which a plan uses as its baseline.
 func (r *replica) liveState(_ context.Context, cluster string) (live planner.Live, err error) {
 	s, source, read := r.membership.Session(), r.registry.Source(cluster), false
 	if s != nil && source != nil {
@@ -31,17 +31,18 @@ func (r *replica) liveState(_ context.Context, cluster string) (live planner.Liv
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)
 	}
 	live.Compiler, live.State = s.Manager.CompilerConfig(cluster), r.pipe.Assembled()
-	live.Open, live.Home, live.Order = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
-	live.Room, live.Paused = spareMemory, r.registry.IsPaused(cluster)
+	live.Open, live.Home, live.RolloutOrder = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
+	live.FreeMemory, live.Paused = spareMemory, r.registry.IsPaused(cluster)
 	if s, ok := source.(*kube.Source); ok {
 		live.Read = s.Read
 	}
 	return live, nil
 }
 
-// spareMemory returns what the limit of this replica's container leaves, but at most half of what the machine has free.
+// spareMemory returns how many bytes are left below the memory limit of this replica's container, but at most half of
+// the machine's available memory.
 func spareMemory() int64 {
-	spare := cgroup.Available(cgroup.Meminfo) / 2
+	spare := cgroup.AvailableMemory(cgroup.MeminfoPath) / 2
 	if limit := cgroup.MemoryLimit(cgroup.Own); limit > 0 {
 		return min(spare, limit-readHeap().peak())
 	}

@@ -15,37 +15,40 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 )
 
-// Identity returns the objects that the namespace of a new installation must have before its replicas start, so that
-// they can continue a group.
+// Identity returns the objects that let a new installation continue an existing group. They must exist in the
+// installation's namespace before its replicas start.
 func Identity(group string, entries map[string][]byte) installation.Identity {
 	return installation.Identity{Secret: keys.SecretName, Keys: entries, Marker: groupMap, Group: group}
 }
 
-// DataDir is the data directory of a replica that does not run.
+// DataDir is the data directory of a replica that is not running.
 type DataDir string
 
-func (d DataDir) store() string { return filepath.Join(string(d), "store") }
+func (d DataDir) storePath() string { return filepath.Join(string(d), "store") }
 
 func (d DataDir) actions() string { return filepath.Join(string(d), "actions.json") }
 
 // Check inspects the directory without changing it.
 func (d DataDir) Check() (store.Summary, error) {
-	s, err := group.CheckStore(d.store())
+	s, err := group.CheckStore(d.storePath())
 	if err != nil {
 		return s, err
 	}
 	return s, group.CheckDirectory(filepath.Join(string(d), "raft"), s.Group)
 }
 
-// RequestRestore makes the replica begin with a store's file at its next start.
-func (d DataDir) RequestRestore(file io.Reader) error { return group.RequestRestore(d.store(), file) }
-
-// RecordRestore makes the replica add to the history, at its next start, that a user has restored a backup.
-func (d DataDir) RecordRestore(user string) error {
-	return admin.Leave(d.actions(), "restore", user, admin.Restored)
+// RequestRestore makes the replica load its store from file at its next start.
+func (d DataDir) RequestRestore(file io.Reader) error {
+	return group.RequestRestore(d.storePath(), file)
 }
 
-// unfinishedRestore is what RequestRestore leaves behind if its process is killed. The next one replaces it.
+// RecordRestore records that user has restored a backup. The replica adds the entry to the history at its next start.
+func (d DataDir) RecordRestore(user string) error {
+	return admin.WriteJournalFile(d.actions(), "restore", user, admin.RestoreAction)
+}
+
+// unfinishedRestore is the name of the file that RequestRestore leaves behind if its process is killed. The next
+// restore replaces the file.
 const unfinishedRestore = "store.restore.new"
 
 // RestoreInterrupted reports whether the directory holds an unfinished restore, and nothing else.
@@ -61,7 +64,7 @@ func CheckUnused(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" && e.Name() != unfinishedRestore { // the root of a new volume has the first
+		if e.Name() != "lost+found" && e.Name() != unfinishedRestore { // The root of a new volume contains lost+found.
 			return fmt.Errorf("%w: %s is not empty; name a new directory", group.ErrHasState, dir)
 		}
 	}

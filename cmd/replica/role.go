@@ -17,31 +17,32 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 )
 
-// A role lists all that differs between a member of the group and an edge replica. The functions are called in the
-// order of their groups below.
+// A role holds everything that differs between a member of the group and an edge replica. The replica calls the
+// functions in the order in which they are grouped below.
 type role struct {
 	membership *session.Membership
 
-	// These open the state.
+	// These functions open the replica's keys and store.
 	openKeys func(*keys.Config) (*keys.Keyring, error)
-	// openStore sets replica.db, and returns at least the records of secrets.
+	// openStore sets replica.db, and returns records that include at least all secrets.
 	openStore func(context.Context) ([]*store.Record, error)
 
-	// These serve proxies.
+	// These functions are needed to serve proxies. watch starts the monitor of the replica's health.
 	newIssuer func(*seal.Key) (*serving.Issuer, error)
 	watch     func() (m *standing.Monitor, stop func(), err error)
-	// askOwner is nil if there is nobody to ask.
+	// askOwner sends a request to the replica that owns a shard. It is nil on an edge replica, which has no peers to
+	// ask.
 	askOwner func(ctx context.Context, replica string, body []byte) ([]byte, error)
-	// commitIndex returns an index at which the store has all that the group has committed by now.
+	// commitIndex returns a store index that includes everything that the group has committed so far.
 	commitIndex func(context.Context) (uint64, error)
 
-	// attach gives the parts of the role the final store and pipeline.
+	// attach passes the final store and pipeline to the role's components.
 	attach func()
-	// route adds the routes of the role to the certificate port.
+	// route registers the role's HTTP handlers on the certificate port.
 	route func(*http.ServeMux, *enroll.Server)
 
-	// These answer on the admin port.
-	actions  string // actions is the file of operators' actions that wait for the history, or "" if there is none.
+	// These fields serve the admin port. measure adds the role's metrics, and describe adds its details to a view.
+	actions  string // the file of operators' actions that are not in the history yet, or ""
 	readyz   http.HandlerFunc
 	measure  func(*metrics.Replica)
 	backup   func(context.Context, api.BackupRequest) (*backup.Backup, error)

@@ -87,7 +87,7 @@ func writeSealedStore(t *testing.T, dir string, keyFile []byte) {
 		t.Fatal(err)
 	}
 	db := storeIn(t, dir)
-	secret := &store.Record{Key: k, Cur: *replicatest.Encoded(t, record.Secret{Name: "cert", Sealed: sealed})}
+	secret := &store.Record{Key: k, Cur: *replicatest.EncodeContent(t, record.Secret{Name: "cert", Sealed: sealed})}
 	err = db.ApplyCopy(store.Copy{Group: "g", Index: 1, Cluster: k.Cluster,
 		Changes: []store.Change{{Key: k, Record: secret}}})
 	if err := errors.Join(err, db.Close()); err != nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// holdCall asks the leader whether a writer may add a finalizer to a GatewayClass. The leader releases the installation
-// when no class has one, so it must know first.
+// holdCall asks the leader whether a writer may add a finalizer to a GatewayClass. The leader removes the
+// installation's own finalizers when no GatewayClass has one, so it must learn of a new finalizer beforehand.
 const holdCall call.Call[call.Empty, bool] = "may-hold"
 
-func (r *replica) mayHold(ctx context.Context) (bool, error) {
+func (r *replica) mayAddFinalizer(ctx context.Context) (bool, error) {
 	if g := r.membership.Group(); g != nil {
 		return holdCall.AskLeader(ctx, g, call.Empty{})
 	}
@@ -23,9 +23,9 @@ func (r *replica) mayHold(ctx context.Context) (bool, error) {
 
 // openInstall finds the Kubernetes objects that this replica was installed with, if it runs as a Pod.
 func (r *replica) openInstall() error {
-	r.uninstall = uninstall.Watcher{Voter: r.cfg.VoterIn != "", Pod: r.cfg.Pod, Controllers: r.cfg.ControllerNames,
-		Log: r.log, Clusters: r.heldClusters}
-	if !r.cfg.atHome() { // The replicas at home hold the finalizers.
+	r.uninstall = uninstall.Watcher{RemoteVoter: r.cfg.VoterIn != "", Pod: r.cfg.Pod, Controllers: r.cfg.ControllerNames,
+		Log: r.log, Clusters: r.clustersWithFinalizers}
+	if !r.cfg.atHome() { // Only the replicas in the home cluster manage the finalizers.
 		return nil
 	}
 	home, err := r.cfg.home()
@@ -37,8 +37,8 @@ func (r *replica) openInstall() error {
 	return nil
 }
 
-// heldClusters returns the member clusters in which GatewayClasses may have our finalizer.
-func (r *replica) heldClusters() []uninstall.Cluster {
+// clustersWithFinalizers returns the member clusters in which GatewayClasses may have Fleetgate's finalizer.
+func (r *replica) clustersWithFinalizers() []uninstall.Cluster {
 	all := map[string]uninstall.Cluster{}
 	for _, c := range r.registry.List() {
 		if s, ok := c.Source.(*kube.Source); ok {
@@ -46,7 +46,8 @@ func (r *replica) heldClusters() []uninstall.Cluster {
 		}
 	}
 	return uninstall.WithReports(all, func() map[string]shard.Report {
-		if r.db.Level() < format.Writers { // The leader reads all clusters, and others may not say what they hold.
+		// Below this level, the leader reads all clusters itself, and other replicas may not report their finalizers.
+		if r.db.Level() < format.Writers {
 			return nil
 		}
 		return r.membership.Reports()

@@ -12,40 +12,43 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// write starts the tasks that serve the member clusters for which the leader names this replica.
+// write starts the writer's tasks. They act on the member clusters that the leader has assigned to this replica.
 func (r *replica) write(start loop.Starter, w *writers.Local, envoys *fleets.Manager) {
 	run := func(what string, task func(context.Context)) { start(what, loop.Infallible(task)) }
 	run("following the leader", w.Follow)
 	run("watching the proxies of written clusters", r.statuses.State.Progress.WatchMirror)
-	run("reporting changes of views", func(ctx context.Context) { w.SendNews(ctx, r.statuses.Observed, &r.statuses.News) })
-	run("writing statuses", func(ctx context.Context) { w.Each(ctx, r.statuses.Write) })
+	run("reporting changes of views", func(ctx context.Context) {
+		w.ReportViewChanges(ctx, r.statuses.ChangeCount, &r.statuses.News)
+	})
+	run("writing statuses", func(ctx context.Context) { w.RunPerCluster(ctx, r.statuses.Write) })
 	run("provisioning fleets", func(ctx context.Context) { r.keys.WithFleetBundle(ctx, envoys.Provision) })
 	run("selecting the pods of XBackends", envoys.SelectPods)
 	run("checking written clusters", func(ctx context.Context) { r.registry.Write(ctx, w.While) })
 }
 
 func newWriter(r *replica, s *session.Session) *writers.Local {
-	return writers.NewLocal(writers.LocalParts{Session: s.ID, Group: s.Group, Await: r.pipe.AwaitCluster, Log: r.log,
-		Learn: func(u *writers.Update) { learn(r, u) }})
+	return writers.NewLocal(writers.LocalConfig{Session: s.ID, Group: s.Group, AwaitIndex: r.pipe.AwaitCluster,
+		Log: r.log, OnUpdate: func(u *writers.Update) { applyLeaderUpdate(r, u) }})
 }
 
-// learn passes what the leader has told this replica to the parts that need it.
-func learn(r *replica, u *writers.Update) {
+// applyLeaderUpdate passes an update from the leader to the components that need it.
+func applyLeaderUpdate(r *replica, u *writers.Update) {
 	if u.Proxies != nil {
-		r.statuses.State.Progress.Mirror(u.Term, u.Proxies)
+		r.statuses.State.Progress.UpdateMirror(u.Term, u.Proxies)
 	}
 	changed := r.dns.Mirror(u.Verdicts)
 	r.statuses.Review(u.Review)
 	if u.Full { // Updates may have been lost.
-		r.dns.KeepMirror(func(cluster string) bool { return u.Named[cluster].Session != "" })
+		r.dns.PruneMirror(func(cluster string) bool { return u.Named[cluster].Session != "" })
 		for _, cluster := range changed {
 			r.statuses.ReviewCluster(cluster)
 		}
 	}
-	if u.Seq == 1 && len(r.statuses.Written()) > 0 { // The last leader may have allowed no finalizer.
+	// The previous leader may have refused to allow a finalizer, so check the GatewayClasses again.
+	if u.Seq == 1 && len(r.statuses.WrittenClusters()) > 0 {
 		r.statuses.Touch(r.pipe.Assembled().Keys(record.KindClass))
 	}
-	r.statuses.NoteObserved()
+	r.statuses.CountChange()
 }
 
 func fleetManager(r *replica, s *session.Session, w *writers.Local) *fleets.Manager {

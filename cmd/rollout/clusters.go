@@ -17,8 +17,9 @@ func (t Target) objects(v api.View) []served {
 	})
 }
 
-// unread returns why the changes of a cluster that matters to the target do not arrive, "" = all do. A cluster matters
-// if it is named, or has the object, or has its namespace, since the object may have been created there.
+// unread returns why changes are not being read from a cluster that is relevant to the target, or "" if all relevant
+// clusters are read. A cluster is relevant if the target names it, or if it has the object. It is also relevant if it
+// has the object's namespace, since the object may have been created there.
 func (t Target) unread(v api.View, objects []served) string {
 	for _, c := range v.Clusters {
 		matters := slices.Contains(c.Namespaces, t.Namespace) || slices.ContainsFunc(objects, func(o served) bool {

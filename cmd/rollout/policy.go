@@ -22,8 +22,8 @@ func servedPolicies(v api.View) (out []served) {
 	return out
 }
 
-// Misapplied reports whether the target is a policy that is invalid, loses against another one, or lacks a target or a
-// header. Judge calls that Pending, since a change of another object may still be on its way.
+// Misapplied reports whether the target is a policy that is invalid, loses a conflict with another policy, or lacks a
+// target or a header. Judge returns Pending for these cases, since a change of another object may still be on its way.
 func (t Target) Misapplied(v api.View) bool {
 	if t.Deleted {
 		return false

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// JudgeRollback returns whether proxies run what the group accepted for a request to roll a route back, or to undo
-// that. The view must be the answer to a query for the route's cluster, namespace and name.
+// JudgeRollback reports whether an accepted request to roll a route back, or to undo a rollback, has reached the
+// proxies. The view must be the answer to a query for the route's cluster, namespace and name.
 func JudgeRollback(v api.View, q api.RollbackRequest, accepted api.RollbackAnswer) (Outcome, string) {
 	if v.Leader == "" || v.Index < accepted.Index {
 		return Pending, "the leader has not reported on it"
@@ -24,7 +24,7 @@ func JudgeRollback(v api.View, q api.RollbackRequest, accepted api.RollbackAnswe
 	}
 	route := v.Routes[i]
 	rolledBack := route.RolledBack != ""
-	// At the oldest level, the end of a rollback does not give the route a new index.
+	// At the oldest format level, the end of a rollback does not give the route a new index.
 	applied := route.Index >= accepted.Index || !rolledBack && v.Format != nil && v.Format.Level < format.Resolving
 	switch {
 	case rolledBack != accepted.RolledBack && route.Index > accepted.Index:
@@ -57,7 +57,7 @@ func (t Target) judgeRolledBack(v api.View) (Outcome, string) {
 	return judgeProxies(sum)
 }
 
-// judgeProxies returns whether all proxies of a route run what is served.
+// judgeProxies reports whether all proxies of a route run its served version.
 func judgeProxies(c *api.Count) (Outcome, string) {
 	switch {
 	case c == nil:

@@ -11,9 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// certificateFindings returns what is wrong with the certificates of listeners, except for stand-ins.
+// certificateFindings returns the problems with the certificates of listeners. It ignores stand-in certificates.
 func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api.Finding {
-	served := problems.Served(state, func(plain, _ []byte) ([]byte, error) { return plain, nil })
+	served := problems.ServedCertificates(state, func(plain, _ []byte) ([]byte, error) { return plain, nil })
 	declared := func(k record.Key) (problems.Certificate, bool) {
 		if in.standIns[member.Ref{Kind: "Secret", Namespace: k.Namespace, Name: k.Name}] != nil {
 			return problems.Certificate{}, false
@@ -24,5 +24,5 @@ func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api
 	for _, route := range state.Routes() {
 		hosts = append(hosts, problems.HostsOf(state, route)...)
 	}
-	return problems.OfCertificates(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared, now)
+	return problems.CertificateFindings(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared, now)
 }

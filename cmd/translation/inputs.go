@@ -16,21 +16,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// inputs holds the objects of the manifests, and what is known about those that they refer to.
+// inputs holds the objects of the manifests, and information about the objects that they refer to.
 type inputs struct {
 	Config
 	*gitops.Contents
-	declared   map[member.Ref]member.Object
-	references map[member.Ref][]reference
-	standIns   map[member.Ref]member.Object
-	origins    map[member.Ref]string // of the objects that have stand-ins
-	issued     map[member.Ref]string // Secrets that cert-manager creates, with the object whose annotation asks for it
+	declared      map[member.Ref]member.Object
+	references    map[member.Ref][]reference
+	standIns      map[member.Ref]member.Object
+	origins       map[member.Ref]string // where each object with a stand-in will come from
+	issuedSecrets map[member.Ref]string // Secrets that cert-manager creates, mapped to the annotated object
 }
 
 func newInputs(contents *gitops.Contents, c Config) (*inputs, error) {
 	in := &inputs{Config: c, Contents: contents, declared: map[member.Ref]member.Object{},
 		references: map[member.Ref][]reference{}, standIns: map[member.Ref]member.Object{},
-		origins: map[member.Ref]string{}, issued: map[member.Ref]string{}}
+		origins: map[member.Ref]string{}, issuedSecrets: map[member.Ref]string{}}
 	for _, o := range contents.Objects {
 		ref, annotations := refOf(o), o.GetAnnotations()
 		in.declared[ref], in.references[ref] = o, referencesOf(o)
@@ -39,14 +39,14 @@ func newInputs(contents *gitops.Contents, c Config) (*inputs, error) {
 		}
 		for _, r := range in.references[ref] {
 			if r.Kind == "Secret" && r.Namespace == ref.Namespace && slices.Contains(parentKinds, ref.Kind) {
-				in.issued[r.Ref] = ref.String()
+				in.issuedSecrets[r.Ref] = ref.String()
 			}
 		}
 	}
 	return in, in.addStandIns()
 }
 
-// all returns the objects and the stand-ins.
+// all returns the declared objects, followed by the stand-ins.
 func (in *inputs) all() []member.Object {
 	return slices.Concat(in.Objects, slices.SortedFunc(maps.Values(in.standIns), func(a, b member.Object) int {
 		return strings.Compare(refOf(a).String(), refOf(b).String())
@@ -59,21 +59,21 @@ func (in *inputs) origin(ref member.Ref) string {
 		return known
 	}
 	for _, pattern := range in.Assume {
-		if ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(assumption(ref))); ok {
+		if ok, _ := path.Match(strings.ToLower(pattern), strings.ToLower(assumePattern(ref))); ok {
 			return "it is assumed to exist"
 		}
 	}
-	if by := in.issued[ref]; by != "" {
+	if by := in.issuedSecrets[ref]; by != "" {
 		return "cert-manager creates it for " + by
 	}
 	return in.Origin(ref)
 }
 
-// assumption returns the element of Config.Assume that names an object.
-func assumption(ref member.Ref) string { return ref.Kind + "/" + ref.Namespace + "/" + ref.Name }
+// assumePattern returns the element of Config.Assume that names an object.
+func assumePattern(ref member.Ref) string { return ref.Kind + "/" + ref.Namespace + "/" + ref.Name }
 
-// assumable lists the kinds that Config.Assume may name.
-var assumable = append(kinds.Names(kinds.Assumable), "Secret", "ConfigMap", "Gateway", "ListenerSet")
+// assumableKinds lists the kinds that Config.Assume may name.
+var assumableKinds = append(kinds.Names(kinds.Assumable), "Secret", "ConfigMap", "Gateway", "ListenerSet")
 
 // Validate returns an error that lists all invalid settings by the names of their flags.
 func (c Config) Validate() error {
@@ -91,9 +91,9 @@ func (c Config) Validate() error {
 		parts := strings.Split(pattern, "/")
 		_, err := path.Match(pattern, "")
 		if err != nil || len(parts) != 3 || slices.Contains(parts, "") ||
-			!slices.ContainsFunc(assumable, func(kind string) bool { return strings.EqualFold(kind, parts[0]) }) {
+			!slices.ContainsFunc(assumableKinds, func(kind string) bool { return strings.EqualFold(kind, parts[0]) }) {
 			errs = append(errs, fmt.Errorf("--assume %q: want KIND/NAMESPACE/NAME, where KIND is one of %s", pattern,
-				strings.Join(assumable, ", ")))
+				strings.Join(assumableKinds, ", ")))
 		}
 	}
 	return errors.Join(errs...)

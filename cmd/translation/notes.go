@@ -8,14 +8,15 @@ import (
 	"strings"
 )
 
-// Skipped is what the files contain besides the objects that Fleetgate reads.
+// Skipped describes the content of the files that Fleetgate does not read.
 type Skipped struct {
-	Kinds  map[string]int `json:"kinds,omitempty"`  // number of objects by kind
-	Files  []string       `json:"files,omitempty"`  // that are no manifests
-	Charts int            `json:"charts,omitempty"` // that the manifests install; they may contain routes
+	Kinds map[string]int `json:"kinds,omitempty"` // number of objects by kind
+	Files []string       `json:"files,omitempty"` // files that are not manifests
+	// number of Helm charts that the manifests install; they may contain routes
+	Charts int `json:"charts,omitempty"`
 }
 
-// Notes returns the lines that follow the table: findings, what was skipped, and hints.
+// Notes returns the lines to print after the table: findings, a summary of skipped content, and hints.
 func (t *Translation) Notes() (notes []string) {
 	for _, f := range t.Findings {
 		notes = append(notes, f.String())
@@ -25,13 +26,15 @@ func (t *Translation) Notes() (notes []string) {
 	}
 	if n := t.Skipped.Charts; n > 0 {
 		notes = append(notes, fmt.Sprintf("Not checked: the routes, if any, of %s that the manifests install.",
-			count(n, "Helm chart")))
+			pluralize(n, "Helm chart")))
 	}
 	if len(t.Experimental) > 0 {
-		notes = append(notes, "A cluster needs the CRDs of the experimental channel for "+some(t.Experimental)+".")
+		notes = append(notes, "A cluster needs the CRDs of the experimental channel for "+
+			abbreviateList(t.Experimental)+".")
 	}
 	if len(t.lacking) > 0 {
-		notes = append(notes, "If something else creates a missing object, name it with --assume: "+some(t.lacking)+".")
+		notes = append(notes, "If something else creates a missing object, name it with --assume: "+
+			abbreviateList(t.lacking)+".")
 	}
 	return notes
 }
@@ -46,10 +49,11 @@ func (s Skipped) summary() string {
 		objects += n
 	}
 	if objects > 0 {
-		parts = append(parts, fmt.Sprintf("%s of other kinds (%s)", count(objects, "object"), some(kinds)))
+		parts = append(parts, fmt.Sprintf("%s of other kinds (%s)", pluralize(objects, "object"), abbreviateList(kinds)))
 	}
 	if len(s.Files) > 0 {
-		parts = append(parts, fmt.Sprintf("%s for other tools (%s)", count(len(s.Files), "file"), some(s.Files)))
+		parts = append(parts, fmt.Sprintf("%s for other tools (%s)", pluralize(len(s.Files), "file"),
+			abbreviateList(s.Files)))
 	}
 	if len(parts) == 0 {
 		return ""
@@ -57,15 +61,15 @@ func (s Skipped) summary() string {
 	return "Skipped " + strings.Join(parts, " and ") + "."
 }
 
-func count(n int, thing string) string {
+func pluralize(n int, thing string) string {
 	if n == 1 {
 		return "1 " + thing
 	}
 	return fmt.Sprintf("%d %ss", n, thing)
 }
 
-// some lists the first few names.
-func some(names []string) string {
+// abbreviateList joins the first few names with commas, and counts the rest.
+func abbreviateList(names []string) string {
 	const shown = 4
 	if len(names) <= shown {
 		return strings.Join(names, ", ")

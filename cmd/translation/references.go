@@ -16,39 +16,41 @@ import (
 // reference is a field of one object that names another.
 type reference struct {
 	member.Ref
-	role    role
+	role    refRole
 	group   string
 	section string
 	port    int32
-	datum   datum
+	data    dataRef
 }
 
-type role int
+type refRole int
 
 const (
-	uses    role = iota + 1 // a backend or a certificate
-	parent                  // of a route or a ListenerSet
-	targets                 // of a policy
+	roleDependency refRole = iota + 1 // a backend or a certificate
+	roleParent                        // the parent of a route or a ListenerSet
+	roleTarget                        // the target of a policy
 )
 
-// roles maps the names that the Gateway API gives to references, in all its kinds, to their meaning.
-var roles = map[string]role{
-	"backendRef": uses, "backendRefs": uses, "certificateRefs": uses, "clientCertificateRef": uses,
-	"caCertificateRefs": uses, "parentRef": parent, "parentRefs": parent, "targetRef": targets, "targetRefs": targets,
+// rolesByField maps the names of the reference fields in all Gateway API kinds to their roles.
+var rolesByField = map[string]refRole{
+	"backendRef": roleDependency, "backendRefs": roleDependency, "certificateRefs": roleDependency,
+	"clientCertificateRef": roleDependency, "caCertificateRefs": roleDependency,
+	"parentRef": roleParent, "parentRefs": roleParent, "targetRef": roleTarget, "targetRefs": roleTarget,
 }
 
 func refOf(o member.Object) member.Ref {
 	return member.Ref{Kind: o.GetObjectKind().GroupVersionKind().Kind, Namespace: o.GetNamespace(), Name: o.GetName()}
 }
 
-// referencesOf returns the references of an object, whose defaults are set.
+// referencesOf returns the references of an object. The object's defaults must already be set.
 func referencesOf(o member.Object) []reference {
 	switch gvk := o.GetObjectKind().GroupVersionKind(); {
 	case gvk.Kind == "ServiceExport":
 		service := member.Ref{Kind: "Service", Namespace: o.GetNamespace(), Name: o.GetName()}
-		return []reference{{Ref: service, role: uses}}
+		return []reference{{Ref: service, role: roleDependency}}
 	case gvk.Group == gatewayv1.GroupName || gvk.Group == gatewayxv1alpha1.GroupName:
-		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // the object was made from such a map
+		// This cannot fail, because the object was decoded from an unstructured map.
+		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 		return referencesIn(fields["spec"], 0, o.GetNamespace())
 	case record.HasTargets(gvk.Kind) || gvk.Kind == "RouteFilter":
 		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
@@ -58,8 +60,9 @@ func referencesOf(o member.Object) []reference {
 	return nil
 }
 
-// referencesIn returns the references in a value. as is the role of the field that holds it, 0 = none.
-func referencesIn(value any, as role, namespace string) (out []reference) {
+// referencesIn returns the references in a value. as is the role of the field that holds the value, or 0 if the field
+// is not a reference.
+func referencesIn(value any, as refRole, namespace string) (out []reference) {
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
@@ -70,16 +73,16 @@ func referencesIn(value any, as role, namespace string) (out []reference) {
 			text := func(name string) string { s, _ := value[name].(string); return s }
 			port, _ := value["port"].(int64)
 			ref := member.Ref{Kind: text("kind"), Namespace: cmp.Or(text("namespace"), namespace), Name: text("name")}
-			out = append(out, reference{ref, as, text("group"), text("sectionName"), int32(port), datum{}})
+			out = append(out, reference{ref, as, text("group"), text("sectionName"), int32(port), dataRef{}})
 		}
 		for _, name := range slices.Sorted(maps.Keys(value)) {
-			out = append(out, referencesIn(value[name], roles[name], namespace)...)
+			out = append(out, referencesIn(value[name], rolesByField[name], namespace)...)
 		}
 	}
 	return out
 }
 
-// withRole returns the references that have a role.
-func withRole(all []reference, as role) []reference {
+// withRole returns the references that have the given role.
+func withRole(all []reference, as refRole) []reference {
 	return slices.DeleteFunc(slices.Clone(all), func(r reference) bool { return r.role != as })
 }

@@ -6,13 +6,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Refusal is why a part of an object is not served as written.
+// Refusal says why a part of an object is not served as written.
 type Refusal struct {
-	Part            string // such as "listener https", "" = the whole object
+	Part            string // such as "listener https"; "" means the whole object
 	Reason, Message string
 }
 
-// Refusals returns what is wrong with the object of a record, with one entry for each part. It returns false if the
+// Refusals returns the problems of a record's object, with one entry for each affected part. It returns false if the
 // object has no status.
 func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
 	all, known := statusview.Refusals(state, k)

@@ -22,8 +22,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// A stand-in takes the place of an object that exists only in the cluster, such as the Service of a chart. It has
-// whatever is asked of it, so that the compiler reports all other mistakes of the objects that refer to it.
+// A stand-in is a placeholder for an object that exists only in the cluster, such as the Service of a Helm chart. It
+// satisfies every reference to it, so that the compiler reports all other errors in the referring objects.
 
 // standInGroups maps the kinds that may get stand-ins to their groups.
 var standInGroups = func() map[string]string {
@@ -34,7 +34,8 @@ var standInGroups = func() map[string]string {
 	return out
 }()
 
-// addStandIns adds a stand-in for each missing object whose origin is known, and the classes of Config.
+// addStandIns adds a stand-in for each missing object whose origin is known, and for each GatewayClass in
+// Config.Classes.
 func (in *inputs) addStandIns() error {
 	pair, err := standInKeyPair()
 	if err != nil {
@@ -45,12 +46,12 @@ func (in *inputs) addStandIns() error {
 		if controller == "" && len(in.ControllerNames) > 0 {
 			controller = in.ControllerNames[0]
 		}
-		in.standIn(&gatewayv1.GatewayClass{Spec: gatewayv1.GatewayClassSpec{
+		in.putStandIn(&gatewayv1.GatewayClass{Spec: gatewayv1.GatewayClassSpec{
 			ControllerName: gatewayv1.GatewayController(controller)}}, member.Ref{Kind: "GatewayClass", Name: name})
 	}
 	for _, o := range in.Objects {
 		for _, r := range in.references[refOf(o)] {
-			if in.lacks(r) {
+			if in.isMissing(r) {
 				in.addStandIn(r, in.origin(r.Ref), pair)
 			}
 		}
@@ -58,14 +59,15 @@ func (in *inputs) addStandIns() error {
 	return nil
 }
 
-// lacks reports whether a reference names an object that could have a stand-in, and that the manifests do not declare.
-func (in *inputs) lacks(r reference) bool {
+// isMissing reports whether a reference names an object that the manifests do not declare, and whose kind can have a
+// stand-in.
+func (in *inputs) isMissing(r reference) bool {
 	if r.Kind == "ServiceImport" && in.declared[member.Ref{Kind: "ServiceExport", Namespace: r.Namespace,
 		Name: r.Name}] != nil {
 		return false
 	}
 	group, ok := standInGroups[r.Kind]
-	return ok && group == r.group && r.role != parent && in.declared[r.Ref] == nil
+	return ok && group == r.group && r.role != roleParent && in.declared[r.Ref] == nil
 }
 
 func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte) {
@@ -73,29 +75,29 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 		return
 	}
 	in.origins[r.Ref] = origin
-	if r.datum.field != "" {
+	if r.data.field != "" {
 		in.addData(r, pair)
 		return
 	}
 	switch r.Kind {
 	case "Secret":
-		in.standIn(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: pair}, r.Ref)
+		in.putStandIn(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: pair}, r.Ref)
 	case "ConfigMap":
-		in.standIn(&corev1.ConfigMap{Data: map[string]string{"ca.crt": string(pair["ca.crt"])}}, r.Ref)
+		in.putStandIn(&corev1.ConfigMap{Data: map[string]string{"ca.crt": string(pair["ca.crt"])}}, r.Ref)
 	case "ServiceImport":
-		in.standIn(&mcsv1beta1.ServiceExport{}, member.Ref{Kind: "ServiceExport", Namespace: r.Namespace, Name: r.Name})
+		in.putStandIn(&mcsv1beta1.ServiceExport{}, member.Ref{Kind: "ServiceExport", Namespace: r.Namespace, Name: r.Name})
 		fallthrough
 	default:
 		service := member.Ref{Kind: "Service", Namespace: r.Namespace, Name: r.Name}
-		in.standIn(&corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP}}, service)
+		in.putStandIn(&corev1.Service{Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeClusterIP}}, service)
 		if s, ok := in.standIns[service].(*corev1.Service); ok {
 			addPort(&s.Spec, r)
 		}
 	}
 }
 
-// standIn adds an object, unless there is one of that name.
-func (in *inputs) standIn(o member.Object, ref member.Ref) {
+// putStandIn adds o as the stand-in for ref, unless ref is declared or already has a stand-in.
+func (in *inputs) putStandIn(o member.Object, ref member.Ref) {
 	if in.declared[ref] != nil || in.standIns[ref] != nil {
 		return
 	}
@@ -105,7 +107,7 @@ func (in *inputs) standIn(o member.Object, ref member.Ref) {
 	o.SetGeneration(1)
 	in.standIns[ref] = o
 	if namespace := (member.Ref{Kind: "Namespace", Name: ref.Namespace}); ref.Namespace != "" {
-		in.standIn(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		in.putStandIn(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 			Labels: map[string]string{corev1.LabelMetadataName: ref.Namespace}}}, namespace)
 	}
 }
@@ -134,7 +136,8 @@ func standInKeyPair() (map[string][]byte, error) {
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1, 0)}
 	template.Subject.CommonName = "stand-in"
-	certificate, err := x509.CreateCertificate(nil, template, template, key.Public(), key) // nil signs by RFC 6979
+	// A nil random source makes the signature deterministic (RFC 6979).
+	certificate, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}

@@ -18,63 +18,65 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Unchecked is an object, a part of one, or a file, of which it is unknown whether it would work.
+// Unchecked describes an object, a part of an object, or a file that could not be checked.
 type Unchecked struct {
 	Object  string `json:"object"` // Kind namespace/name, or a file
 	Part    string `json:"part,omitempty"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
-	Bad     bool   `json:"bad,omitempty"`  // the reason is probably a mistake
+	Bad     bool   `json:"bad,omitempty"`  // the cause is probably invalid configuration
 	Code    string `json:"code,omitempty"` // as in api.Finding
 }
 
 // Values of Unchecked.Reason.
 const (
-	otherController = "OtherController"
-	unknownClass    = "UnknownClass"
-	missingParent   = "MissingParent"
-	invalidParent   = "InvalidParent"
-	noParent        = "NoParent"
-	elsewhere       = "Elsewhere"
-	notRendered     = "NotRendered"
-	unused          = "Unused"
+	reasonOtherController = "OtherController"
+	reasonUnknownClass    = "UnknownClass"
+	reasonMissingParent   = "MissingParent"
+	reasonInvalidParent   = "InvalidParent"
+	reasonNoParent        = "NoParent"
+	reasonElsewhere       = "Elsewhere"
+	reasonNotRendered     = "NotRendered"
+	reasonUnused          = "Unused"
 )
 
-// auditor accounts for everything that the compiler gave no status.
+// auditor explains why objects received no status from the compiler.
 type auditor struct {
 	*inputs
-	t             *Translation
-	checked       map[string]bool     // objects with conditions
-	foreign       map[member.Ref]bool // whether an object, or all uses of a backend, belong to other controllers
-	mayBeOurs     bool                // some Gateway, or the parent of some route, may be Fleetgate's
-	othersGateway bool                // some Gateway belongs to another controller
+	t                 *Translation
+	checked           map[string]bool     // objects with conditions
+	foreign           map[member.Ref]bool // whether an object, or all uses of a backend, belong to other controllers
+	mayHaveOwnGateway bool                // at least one Gateway or route parent may belong to Fleetgate
+	hasForeignGateway bool                // at least one Gateway belongs to another controller
 }
 
-// audit fills in what was not checked, and returns the problems of the manifests that concern Fleetgate.
+// audit fills in t.Unchecked, and returns the problems in the manifests that concern Fleetgate.
 func (t *Translation) audit(in *inputs) []member.Problem {
 	a := &auditor{inputs: in, t: t, checked: map[string]bool{}, foreign: map[member.Ref]bool{}}
 	t.Each(func(object, _ string, _ []api.Condition) { a.checked[object] = true })
-	for _, o := range in.Objects { // classes come before Gateways, and those before ListenerSets and routes
+	// The objects are sorted: GatewayClasses, then Gateways, then ListenerSets and routes.
+	for _, o := range in.Objects {
 		switch ref := refOf(o); {
 		case ref.Kind == "GatewayClass" || ref.Kind == "Gateway":
-			a.auditOwner(ref)
+			a.auditClassOrGateway(ref)
 		case ref.Kind == "ListenerSet" || strings.HasSuffix(ref.Kind, "Route"):
 			a.auditParents(ref)
 		}
 	}
-	a.mayBeOurs = a.mayBeOurs || slices.ContainsFunc(in.Deferred, func(d gitops.Deferred) bool {
+	a.mayHaveOwnGateway = a.mayHaveOwnGateway || slices.ContainsFunc(in.Deferred, func(d gitops.Deferred) bool {
 		return d.Ref.Kind == "Gateway"
 	})
 	a.dropExplainedParents()
 	a.auditPolicies()
 	a.auditReferences()
 	for _, s := range in.Deferred {
-		if _, usable := standInGroups[s.Ref.Kind]; !usable { // those are named where something refers to them
-			a.add(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "", Unchecked{Reason: notRendered, Message: s.Why})
+		// Kinds that can have stand-ins are reported at the references to them.
+		if _, usable := standInGroups[s.Ref.Kind]; !usable {
+			a.add(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "", Unchecked{Reason: reasonNotRendered, Message: s.Why})
 		}
 	}
 	for _, u := range in.Unrendered {
-		a.add(u.File, "", Unchecked{Reason: notRendered, Message: u.Message})
+		a.add(u.File, "", Unchecked{Reason: reasonNotRendered, Message: u.Message})
 	}
 	return a.relevantProblems()
 }
@@ -84,29 +86,30 @@ func (a *auditor) add(object, part string, u Unchecked) {
 	a.t.Unchecked = append(a.t.Unchecked, u)
 }
 
-// auditOwner accounts for a GatewayClass or a Gateway.
-func (a *auditor) auditOwner(ref member.Ref) {
-	u := a.why(ref)
-	a.foreign[ref] = u.Reason == otherController
-	a.mayBeOurs = a.mayBeOurs || ref.Kind == "Gateway" && !a.foreign[ref]
-	a.othersGateway = a.othersGateway || ref.Kind == "Gateway" && a.foreign[ref]
+// auditClassOrGateway records a GatewayClass or a Gateway as unchecked if Fleetgate does not serve it.
+func (a *auditor) auditClassOrGateway(ref member.Ref) {
+	u := a.whyNotServed(ref)
+	a.foreign[ref] = u.Reason == reasonOtherController
+	a.mayHaveOwnGateway = a.mayHaveOwnGateway || ref.Kind == "Gateway" && !a.foreign[ref]
+	a.hasForeignGateway = a.hasForeignGateway || ref.Kind == "Gateway" && a.foreign[ref]
 	if u.Reason != "" {
 		a.add(ref.String(), "", u)
 	}
 }
 
-// why returns why Fleetgate does not serve a GatewayClass, a Gateway or a ListenerSet, with no reason if it does.
-func (a *auditor) why(ref member.Ref) Unchecked {
+// whyNotServed returns why Fleetgate does not serve a GatewayClass, a Gateway or a ListenerSet. The Reason is empty if
+// Fleetgate serves the object.
+func (a *auditor) whyNotServed(ref member.Ref) Unchecked {
 	switch o := cmp.Or(a.declared[ref], a.standIns[ref]).(type) {
 	case *gatewayv1.GatewayClass:
 		if controller := string(o.Spec.ControllerName); !slices.Contains(a.ControllerNames, controller) {
-			return Unchecked{Reason: otherController, Message: fmt.Sprintf("%s belongs to %s", ref, controller)}
+			return Unchecked{Reason: reasonOtherController, Message: fmt.Sprintf("%s belongs to %s", ref, controller)}
 		}
 	case *gatewayv1.Gateway:
-		return a.why(member.Ref{Kind: "GatewayClass", Name: string(o.Spec.GatewayClassName)})
+		return a.whyNotServed(member.Ref{Kind: "GatewayClass", Name: string(o.Spec.GatewayClassName)})
 	case *gatewayv1.ListenerSet:
-		if parents := withRole(a.references[ref], parent); len(parents) > 0 && parents[0].Kind == "Gateway" {
-			return a.whyParent(parents[0])
+		if parents := withRole(a.references[ref], roleParent); len(parents) > 0 && parents[0].Kind == "Gateway" {
+			return a.whyParentNotServed(parents[0])
 		}
 	default:
 		return a.whyAbsent(ref)
@@ -117,18 +120,18 @@ func (a *auditor) why(ref member.Ref) Unchecked {
 func (a *auditor) whyAbsent(ref member.Ref) Unchecked {
 	switch origin := a.origin(ref); {
 	case origin != "":
-		return Unchecked{Reason: elsewhere, Message: fmt.Sprintf("%s: %s", ref, origin)}
+		return Unchecked{Reason: reasonElsewhere, Message: fmt.Sprintf("%s: %s", ref, origin)}
 	case a.Refused[ref]:
-		return Unchecked{Reason: invalidParent, Bad: true, Message: fmt.Sprintf("%s is invalid: correct it", ref)}
+		return Unchecked{Reason: reasonInvalidParent, Bad: true, Message: fmt.Sprintf("%s is invalid: correct it", ref)}
 	case ref.Kind != "GatewayClass":
-		return Unchecked{Reason: missingParent, Bad: true,
+		return Unchecked{Reason: reasonMissingParent, Bad: true,
 			Message: fmt.Sprintf("the manifests contain no %s: correct the name or add its manifest", ref)}
 	}
 	remedy := "add its manifest"
 	if guess := suggest.Nearest(ref.Name, a.classNames()); guess != "" {
 		remedy = fmt.Sprintf("write %q", guess)
 	}
-	return Unchecked{Reason: unknownClass, Code: record.CodeClassNotFound, Bad: true, Message: fmt.Sprintf(
+	return Unchecked{Reason: reasonUnknownClass, Code: record.CodeClassNotFound, Bad: true, Message: fmt.Sprintf(
 		"the manifests contain no %s: %s, or name it with --gateway-class if it is installed elsewhere", ref, remedy)}
 }
 
@@ -145,31 +148,31 @@ func (a *auditor) classNames() (names []string) {
 
 var parentKinds = []string{"Gateway", "ListenerSet"}
 
-// whyParent is why for the object that a parentRef names.
-func (a *auditor) whyParent(r reference) Unchecked {
+// whyParentNotServed is like whyNotServed, for the object that a parentRef names.
+func (a *auditor) whyParentNotServed(r reference) Unchecked {
 	ours := suggest.Nearest(r.group, []string{gatewayv1.GroupName}) != "" || r.group == "" && r.Kind != "Service"
 	switch {
 	case r.group == gatewayv1.GroupName && slices.Contains(parentKinds, r.Kind):
-		return a.why(r.Ref)
+		return a.whyNotServed(r.Ref)
 	case ours:
-		return Unchecked{Reason: invalidParent, Bad: true, Message: fmt.Sprintf("kind %s of group %q cannot be a "+
+		return Unchecked{Reason: reasonInvalidParent, Bad: true, Message: fmt.Sprintf("kind %s of group %q cannot be a "+
 			"parent: name a Gateway or a ListenerSet of %s, or a Service of group \"\"", r.Kind, r.group,
 			gatewayv1.GroupName)}
 	default:
-		return Unchecked{Reason: otherController,
+		return Unchecked{Reason: reasonOtherController,
 			Message: fmt.Sprintf("the parent is a %s, and Fleetgate is not a service mesh", r.Kind)}
 	}
 }
 
-// auditParents accounts for each parent of a route or a ListenerSet.
+// auditParents records each parent of a route or a ListenerSet that Fleetgate does not serve.
 func (a *auditor) auditParents(ref member.Ref) {
-	parents, said := withRole(a.references[ref], parent), map[member.Ref]bool{}
+	parents, said := withRole(a.references[ref], roleParent), map[member.Ref]bool{}
 	foreign := len(parents) > 0
 	for _, r := range parents {
-		u := a.whyParent(r)
-		foreign = foreign && u.Reason == otherController
+		u := a.whyParentNotServed(r)
+		foreign = foreign && u.Reason == reasonOtherController
 		// A route names its own missing parents in MissingParents.
-		own := u.Reason == missingParent && ref.Kind != "ListenerSet" && a.declared[r.Ref] == nil
+		own := u.Reason == reasonMissingParent && ref.Kind != "ListenerSet" && a.declared[r.Ref] == nil
 		if u.Reason != "" && !own && !said[r.Ref] {
 			a.add(ref.String(), "parent "+r.Namespace+"/"+r.Name, u)
 		}
@@ -178,46 +181,48 @@ func (a *auditor) auditParents(ref member.Ref) {
 		}
 	}
 	if len(said) == 0 && !a.checked[ref.String()] {
-		a.add(ref.String(), "", Unchecked{Reason: noParent, Message: "no Gateway serves it: name one as its parent"})
+		a.add(ref.String(), "", Unchecked{Reason: reasonNoParent, Message: "no Gateway serves it: name one as its parent"})
 	}
-	a.foreign[ref], a.mayBeOurs = foreign, a.mayBeOurs || !foreign && len(parents) > 0
-	for _, r := range withRole(a.references[ref], uses) {
+	a.foreign[ref], a.mayHaveOwnGateway = foreign, a.mayHaveOwnGateway || !foreign && len(parents) > 0
+	for _, r := range withRole(a.references[ref], roleDependency) {
 		before, used := a.foreign[r.Ref]
 		a.foreign[r.Ref] = foreign && (before || !used)
 	}
 }
 
-// dropExplainedParents leaves in MissingParents only the parents that are really missing. The compiler does not know
-// the Gateways of other controllers either.
+// dropExplainedParents removes from MissingParents the parents that are not really missing. The compiler also lists the
+// Gateways of other controllers there, because it does not know them.
 func (a *auditor) dropExplainedParents() {
 	for i := range a.t.Routes {
 		r := &a.t.Routes[i]
-		parents := withRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}], parent)
+		parents := withRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}], roleParent)
 		r.MissingParents = slices.DeleteFunc(r.MissingParents, func(name string) bool {
 			return !slices.ContainsFunc(parents, func(p reference) bool {
 				return p.Namespace+"/"+p.Name == name && a.declared[p.Ref] == nil &&
-					a.whyParent(p).Reason == missingParent
+					a.whyParentNotServed(p).Reason == reasonMissingParent
 			})
 		})
 	}
 }
 
-// concernsOthers reports whether a policy with these references affects only the traffic of other controllers.
-func (a *auditor) concernsOthers(all []reference) bool {
-	named := slices.Concat(withRole(all, targets), withRole(all, parent))
+// isForeignPolicy reports whether a policy with the given references affects only the traffic of other controllers.
+func (a *auditor) isForeignPolicy(all []reference) bool {
+	named := slices.Concat(withRole(all, roleTarget), withRole(all, roleParent))
 	if len(named) > 0 && !slices.ContainsFunc(named, func(r reference) bool { return !a.foreign[r.Ref] }) {
 		return true
 	}
-	return !a.mayBeOurs && a.othersGateway
+	return !a.mayHaveOwnGateway && a.hasForeignGateway
 }
 
-var forOthers = Unchecked{Reason: otherController, Message: "it applies only to traffic of other controllers"}
+var foreignPolicyResult = Unchecked{Reason: reasonOtherController,
+	Message: "it applies only to traffic of other controllers"}
 
-// auditPolicies accounts for policies, and for backends that have a status.
+// auditPolicies records the policies that Fleetgate does not apply, and the unused backends of kinds that have a
+// status.
 func (a *auditor) auditPolicies() {
 	a.t.Policies = slices.DeleteFunc(a.t.Policies, func(p Policy) bool {
 		ref := member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
-		others := len(p.Ancestors) == 0 && !record.HasTargets(p.Kind) && a.concernsOthers(a.references[ref])
+		others := len(p.Ancestors) == 0 && !record.HasTargets(p.Kind) && a.isForeignPolicy(a.references[ref])
 		a.checked[ref.String()] = !others
 		return others
 	})
@@ -228,57 +233,62 @@ func (a *auditor) auditPolicies() {
 		switch ref := refOf(o); {
 		case a.checked[ref.String()]:
 		case !strings.HasSuffix(ref.Kind, "Policy") && !kinds.Named(ref.Kind).Is(kinds.Backend|kinds.Status):
-		case a.concernsOthers(a.references[ref]):
-			a.add(ref.String(), "", forOthers)
+		case a.isForeignPolicy(a.references[ref]):
+			a.add(ref.String(), "", foreignPolicyResult)
 		default:
-			a.add(ref.String(), "", Unchecked{Reason: unused, Message: "no Gateway of Fleetgate uses it"})
+			a.add(ref.String(), "", Unchecked{Reason: reasonUnused, Message: "no Gateway of Fleetgate uses it"})
 		}
 	}
 }
 
-// auditUnserved accounts for a valid policy whose targets exist, but are not served as far as the manifests tell. If
-// that is a mistake, the targets report it. An AccessPolicy protects nothing on the Gateway of another controller.
+// auditUnserved records a valid policy as unchecked if its targets exist but, according to the manifests, are not
+// served. If that is an error, the targets report it. An AccessPolicy on the Gateway of another controller keeps its
+// bad condition, because it protects nothing there.
 func (a *auditor) auditUnserved(p *Policy) {
 	bad, ref := api.FirstBad(p.Conditions), member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
 	if bad == nil || bad.Reason != assemble.ReasonNotServed ||
-		p.Kind == record.AccessPolicy && a.concernsOthers(a.references[ref]) {
+		p.Kind == record.AccessPolicy && a.isForeignPolicy(a.references[ref]) {
 		return
 	}
-	a.add(ref.String(), "", Unchecked{Reason: unused, Message: bad.Message})
+	a.add(ref.String(), "", Unchecked{Reason: reasonUnused, Message: bad.Message})
 	p.Conditions = slices.DeleteFunc(p.Conditions, func(c api.Condition) bool {
 		return c.Reason == assemble.ReasonNotServed
 	})
 }
 
-// auditReferences names the stand-ins that checked objects refer to, and collects the objects that they lack.
+// auditReferences records each reference from a checked object to a stand-in, and collects the referenced objects that
+// are missing.
 func (a *auditor) auditReferences() {
 	lacking := map[string]bool{}
 	for _, o := range a.Objects {
 		ref, said := refOf(o), map[member.Ref]bool{}
 		for _, r := range a.references[ref] {
-			if !a.checked[ref.String()] || !a.lacks(r) || said[r.Ref] {
+			if !a.checked[ref.String()] || !a.isMissing(r) || said[r.Ref] {
 				continue
 			}
 			said[r.Ref] = true
 			if origin := a.origins[r.Ref]; origin != "" {
-				a.add(ref.String(), r.String(), Unchecked{Reason: elsewhere, Message: origin})
-			} else if a.standIns[r.Ref] != nil { // for a ServiceImport of that name, so no condition says it
+				a.add(ref.String(), r.String(), Unchecked{Reason: reasonElsewhere, Message: origin})
+			} else if a.standIns[r.Ref] != nil {
+				// The Service is only a stand-in for a ServiceImport of the same name, so no condition reports it as
+				// missing.
 				a.add(ref.String(), r.String(), Unchecked{Reason: "NotFound", Bad: true,
 					Message: "it does not exist: create it"})
 			} else if !a.Refused[r.Ref] {
-				lacking[assumption(r.Ref)] = true
+				lacking[assumePattern(r.Ref)] = true
 			}
 		}
 	}
 	a.t.lacking = slices.Sorted(maps.Keys(lacking))
 }
 
-// relevantProblems returns the problems, except those of policies that other controllers implement for their Gateways.
+// relevantProblems returns the problems in the manifests, except for problems with policies that other controllers
+// implement for their own Gateways.
 func (a *auditor) relevantProblems() []member.Problem {
 	others := map[member.Problem]bool{}
 	for _, s := range a.Contents.Policies {
-		if a.concernsOthers(referencesIn(s.Spec, 0, s.Ref.Namespace)) {
-			a.add(s.Ref.String(), "", forOthers)
+		if a.isForeignPolicy(referencesIn(s.Spec, 0, s.Ref.Namespace)) {
+			a.add(s.Ref.String(), "", foreignPolicyResult)
 			others[s.Problems[0]] = true
 		}
 	}

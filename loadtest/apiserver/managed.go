@@ -32,11 +32,12 @@ func (s *Server) StartAccountControllers() {
 	})
 }
 
-// ProxyToken is a token that only the proxy of AuthenticatingProxy knows.
+// ProxyToken is a bearer token that only the proxy from AuthenticatingProxy accepts.
 const ProxyToken = "token-of-the-proxy"
 
-// AuthenticatingProxy starts a proxy in front of the API server with a CA and users of its own, as Rancher and Teleport
-// have. It forwards requests with ProxyToken or any client certificate as the administrator's, and refuses all others.
+// AuthenticatingProxy starts a proxy in front of the API server that has its own CA and users, like Rancher or
+// Teleport. A request with ProxyToken or any client certificate is forwarded with the administrator's credentials. All
+// other requests are refused.
 func (s *Server) AuthenticatingProxy(t *testing.T) *rest.Config {
 	t.Helper()
 	to, err := url.Parse(s.Host)

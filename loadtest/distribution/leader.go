@@ -16,8 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// killLeaders kills the leader several times, and starts it again in between. Each time a route is created in a
-// namespace that the leader compiled, so that it has to wait for the election and for the next owner of its shard.
+// killLeaders repeatedly kills the leader and restarts it. Each round creates a route in a namespace that the leader
+// compiled, so the route has to wait for the election and for the next owner of its shard.
 func (i *installation) killLeaders(
 	ctx context.Context, b *study.Bench, size map[string]int, proxies, rounds int,
 ) error {
@@ -37,14 +37,15 @@ func (i *installation) killLeaders(
 	return nil
 }
 
-// leaderAndChange returns the leader, and a new route in one of its shards of the first cluster.
+// leaderAndChange returns the leader, and a change that creates a route in one of the leader's shards of the first
+// cluster.
 func (i *installation) leaderAndChange(ctx context.Context) (*local.Replica, change, error) {
 	v, err := i.view(ctx)
 	if err != nil {
 		return nil, change{}, err
 	}
 	at := slices.IndexFunc(i.Replicas, func(r *local.Replica) bool { return strings.HasPrefix(v.Leader, r.Name+"-") })
-	namespace := namespaceOf(v.Leader, v.Shards)
+	namespace := namespaceOwnedBy(v.Leader, v.Shards)
 	if at < 0 || namespace == "" {
 		return nil, change{}, fmt.Errorf("the leader %q is no replica with a shard of cluster %s", v.Leader, local.Cluster)
 	}
@@ -53,8 +54,8 @@ func (i *installation) leaderAndChange(ctx context.Context) (*local.Replica, cha
 	return i.Replicas[at], change{text, write}, nil
 }
 
-// namespaceOf returns a namespace of the first cluster that a replica compiles, or "" if it finds none.
-func namespaceOf(replica string, shards []api.Shard) string {
+// namespaceOwnedBy returns a namespace of the first cluster that a replica compiles, or "" if it finds none.
+func namespaceOwnedBy(replica string, shards []api.Shard) string {
 	const tried, end = 100_000, "0000000000000000"
 	for n := range tried {
 		namespace := fmt.Sprintf("tenant-%d", n)

@@ -7,7 +7,8 @@ import (
 	"regexp"
 )
 
-// self is how the user starts this program, for examples that can be pasted.
+// self is the command with which the user started this program. Examples use it, so that they can be pasted into a
+// shell.
 var self = commandFor(os.Args[0])
 
 // builtByGoRun matches where `go run` puts the program: in a temporary directory, or in the build cache.

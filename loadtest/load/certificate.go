@@ -25,7 +25,7 @@ type Issuer struct {
 
 // NewIssuer returns an issuer with a new CA.
 func NewIssuer() (*Issuer, error) {
-	root := template("loadtest")
+	root := certificateTemplate("loadtest")
 	root.IsCA, root.KeyUsage = true, x509.KeyUsageCertSign
 	ca, err := certs.New(root, nil)
 	if err != nil {
@@ -38,7 +38,7 @@ func NewIssuer() (*Issuer, error) {
 
 // Issue returns a new certificate for a hostname.
 func (i *Issuer) Issue(host string) (Certificate, error) {
-	leaf := template(host)
+	leaf := certificateTemplate(host)
 	leaf.DNSNames, leaf.ExtKeyUsage = []string{host}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	p, err := certs.New(leaf, &i.ca.Certificate)
 	if err != nil {
@@ -47,8 +47,8 @@ func (i *Issuer) Issue(host string) (Certificate, error) {
 	return Certificate{Serial: p.Leaf.SerialNumber.String(), PEM: p.PEM, Key: p.KeyPEM}, nil
 }
 
-// template has no serial number, so the certificate gets a random one.
-func template(name string) *x509.Certificate {
+// certificateTemplate returns a template without a serial number, so that the certificate gets a random serial.
+func certificateTemplate(name string) *x509.Certificate {
 	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature, NotBefore: time.Now().Add(-time.Hour),
 		NotAfter: time.Now().AddDate(0, 0, 90)}

@@ -19,32 +19,33 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// The policies that a run can create.
+// These are the policy resources that a run can create.
 var (
 	accessPolicies = schema.GroupVersionResource{Group: "fleetgate.io", Version: "v1alpha1",
 		Resource: "accesspolicies"}
-	securityPolicies = schema.GroupVersionResource{Group: envoyGateway, Version: "v1alpha1",
+	securityPolicies = schema.GroupVersionResource{Group: envoyGatewayGroup, Version: "v1alpha1",
 		Resource: "securitypolicies"}
-	backendPolicies = schema.GroupVersionResource{Group: envoyGateway, Version: "v1alpha1",
+	backendPolicies = schema.GroupVersionResource{Group: envoyGatewayGroup, Version: "v1alpha1",
 		Resource: "backendtrafficpolicies"}
 )
 
 const (
-	envoyGateway = "gateway.envoyproxy.io"
-	tokenIssuer  = "https://login.loadtest.example"
-	// limit is the number of requests a second that a route admits from each address. No study reaches it.
-	limit = 100_000
+	envoyGatewayGroup = "gateway.envoyproxy.io"
+	tokenIssuer       = "https://login.loadtest.example"
+	// unreachableRateLimit is a per-address limit in requests per second that is so high that no study reaches it.
+	unreachableRateLimit = 100_000
 )
 
-// Guards protects routes with the policies of Fleetgate or of Envoy Gateway.
+// Guards creates the policies that protect routes, in the API of either Fleetgate or Envoy Gateway.
 type Guards struct {
-	client       *Client
-	envoyGateway bool
-	keys         string // the name of the ConfigMap
-	signer       jose.Signer
+	client          *Client
+	forEnvoyGateway bool
+	keysConfigMap   string // the name of the ConfigMap that holds the JWKS
+	signer          jose.Signer
 }
 
-// NewGuards creates the ConfigMap with the key of the tokens.
+// NewGuards generates a key for signing JWTs, creates a ConfigMap with the public key, and returns Guards that use the
+// key.
 func (a *Client) NewGuards(ctx context.Context, forEnvoyGateway bool) (*Guards, error) {
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -62,47 +63,48 @@ func (a *Client) NewGuards(ctx context.Context, forEnvoyGateway bool) (*Guards, 
 	if _, err := a.Core.CoreV1().ConfigMaps(a.Target.Namespace).Create(ctx, o, metav1.CreateOptions{}); err != nil {
 		return nil, fmt.Errorf("creating a ConfigMap: %w", err)
 	}
-	return &Guards{client: a, envoyGateway: forEnvoyGateway, keys: o.Name, signer: signer}, nil
+	return &Guards{client: a, forEnvoyGateway: forEnvoyGateway, keysConfigMap: o.Name, signer: signer}, nil
 }
 
-// Token returns a token for an audience.
+// Token returns a signed JWT for an audience.
 func (g *Guards) Token(audience string) (string, error) {
 	return jwt.Signed(g.signer).Claims(jwt.Claims{Issuer: tokenIssuer, Subject: "loadtest",
 		Audience: []string{audience},
 		Expiry:   jwt.NewNumericDate(time.Now().Add(24 * time.Hour))}).Serialize()
 }
 
-// Create creates the policies of a route, which admit tokens for an audience.
+// Create creates the policies that make a route require a JWT for an audience, and that give it a rate limit.
 func (g *Guards) Create(ctx context.Context, r Route, audience string) error {
-	resource, kind, spec := g.login(audience)
-	if !g.envoyGateway {
-		spec["rateLimits"] = limitByAddress(limit, "Second")
-		return g.create(ctx, r, resource, kind, spec)
+	resource, kind, spec := g.jwtPolicy(audience)
+	if !g.forEnvoyGateway {
+		spec["rateLimits"] = limitByAddress(unreachableRateLimit, "Second")
+		return g.createPolicy(ctx, r, resource, kind, spec)
 	}
-	return errors.Join(g.create(ctx, r, resource, kind, spec), g.limit(ctx, r, limit, "Second"))
+	return errors.Join(g.createPolicy(ctx, r, resource, kind, spec),
+		g.createRateLimit(ctx, r, unreachableRateLimit, "Second"))
 }
 
-// SetAudience changes the audience that a route admits.
+// SetAudience changes the JWT audience that a route accepts.
 func (g *Guards) SetAudience(ctx context.Context, r Route, audience string) error {
-	resource, _, spec := g.login(audience)
+	resource, _, spec := g.jwtPolicy(audience)
 	return g.client.patch(ctx, r, resource, spec)
 }
 
-// login returns the part of a policy that requires a token.
-func (g *Guards) login(audience string) (_ schema.GroupVersionResource, kind string, spec fields) {
+// jwtPolicy returns the resource, kind and partial spec of a policy that requires a JWT for an audience.
+func (g *Guards) jwtPolicy(audience string) (_ schema.GroupVersionResource, kind string, spec fields) {
 	provider := fields{"issuer": tokenIssuer, "audiences": []any{audience}}
-	if !g.envoyGateway {
-		provider["keys"] = fields{"configMapRef": fields{"name": g.keys}}
+	if !g.forEnvoyGateway {
+		provider["keys"] = fields{"configMapRef": fields{"name": g.keysConfigMap}}
 		return accessPolicies, "AccessPolicy", fields{"authentication": fields{"jwt": provider}}
 	}
 	provider["name"] = "loadtest"
 	provider["localJWKS"] = fields{"type": "ValueRef",
-		"valueRef": fields{"group": "", "kind": "ConfigMap", "name": g.keys}}
+		"valueRef": fields{"group": "", "kind": "ConfigMap", "name": g.keysConfigMap}}
 	return securityPolicies, "SecurityPolicy", fields{"jwt": fields{"providers": []any{provider}}}
 }
 
-func (g *Guards) create(ctx context.Context, r Route, resource schema.GroupVersionResource, kind string,
+func (g *Guards) createPolicy(ctx context.Context, r Route, resource schema.GroupVersionResource, kind string,
 	spec fields) error {
 	spec["targetRefs"] = []any{fields{"group": gatewayv1.GroupName, "kind": "HTTPRoute", "name": r.Name}}
-	return g.client.create(ctx, r, resource, kind, spec)
+	return g.client.createCustom(ctx, r, resource, kind, spec)
 }

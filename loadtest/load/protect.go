@@ -16,13 +16,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Protect gives a route one kind of policy, in the form of Fleetgate or of Envoy Gateway. It returns the header of a
-// request that the policy admits. The kinds are:
+// Protect gives a route one kind of policy, in the API of either Fleetgate or Envoy Gateway. It returns the headers
+// that a request needs to pass the policy. The kinds are:
 //
-//   - addresses, which admits every client by a list, and no-addresses, whose list has none of them
-//   - limit, by address, which no study reaches, and low-limit, which admits one request an hour
+//   - addresses, an allow list that contains every client, and no-addresses, an allow list that contains no client
+//   - limit, a per-address rate limit that no study reaches, and low-limit, which allows one request per hour
 //   - jwt, password and api-key
-//   - bcrypt, which is password with that hash. Envoy Gateway knows only SHA-1, and gets that
+//   - bcrypt, which is password with a bcrypt hash; Envoy Gateway supports only SHA-1, so it gets SHA-1 instead
 func (g *Guards) Protect(ctx context.Context, r Route, kind string) (http.Header, error) {
 	switch kind {
 	case "addresses":
@@ -30,33 +30,33 @@ func (g *Guards) Protect(ctx context.Context, r Route, kind string) (http.Header
 	case "no-addresses":
 		return nil, g.SetAdmitted(ctx, r, false)
 	case "limit":
-		return nil, g.limit(ctx, r, limit, "Second")
+		return nil, g.createRateLimit(ctx, r, unreachableRateLimit, "Second")
 	case "low-limit":
-		return nil, g.limit(ctx, r, 1, "Hour")
+		return nil, g.createRateLimit(ctx, r, 1, "Hour")
 	case "jwt":
 		return g.requireToken(ctx, r)
 	case "password", "bcrypt":
-		return g.requirePassword(ctx, r, kind == "bcrypt" && !g.envoyGateway)
+		return g.requirePassword(ctx, r, kind == "bcrypt" && !g.forEnvoyGateway)
 	case "api-key":
 		return g.requireKey(ctx, r)
 	}
 	return nil, fmt.Errorf("there is no policy %q", kind)
 }
 
-// secure creates or changes the policy of a route, with the spec that suits the subject.
-func (g *Guards) secure(ctx context.Context, r Route, ofFleetgate, ofEnvoyGateway fields) error {
-	resource, kind, spec := accessPolicies, "AccessPolicy", ofFleetgate
-	if g.envoyGateway {
-		resource, kind, spec = securityPolicies, "SecurityPolicy", ofEnvoyGateway
+// applyPolicy creates or patches the policy of a route, with the spec for the control plane under test.
+func (g *Guards) applyPolicy(ctx context.Context, r Route, fleetgateSpec, envoyGatewaySpec fields) error {
+	resource, kind, spec := accessPolicies, "AccessPolicy", fleetgateSpec
+	if g.forEnvoyGateway {
+		resource, kind, spec = securityPolicies, "SecurityPolicy", envoyGatewaySpec
 	}
 	if err := g.client.patch(ctx, r, resource, spec); !apierrors.IsNotFound(err) {
 		return err
 	}
-	return g.create(ctx, r, resource, kind, spec)
+	return g.createPolicy(ctx, r, resource, kind, spec)
 }
 
-// SetAdmitted gives a route a list of addresses that has either every client or none. It also works for a tenant of
-// Contour.
+// SetAdmitted gives a route an address allow list that contains either every client or no client. It also works for
+// Contour's HTTPProxies.
 func (g *Guards) SetAdmitted(ctx context.Context, r Route, admitted bool) error {
 	ranges := []any{"192.0.2.0/24"}
 	if admitted {
@@ -69,17 +69,17 @@ func (g *Guards) SetAdmitted(ctx context.Context, r Route, admitted bool) error 
 		return g.client.patch(ctx, r, httpProxies, fields{"virtualhost": fields{"ipAllowPolicy": ranges}})
 	}
 	rule := fields{"action": "Allow", "principal": fields{"clientCIDRs": ranges}}
-	return g.secure(ctx, r, fields{"addresses": fields{"allow": ranges}},
+	return g.applyPolicy(ctx, r, fields{"addresses": fields{"allow": ranges}},
 		fields{"authorization": fields{"defaultAction": "Deny", "rules": []any{rule}}})
 }
 
-func (g *Guards) limit(ctx context.Context, r Route, requests int, per string) error {
-	if !g.envoyGateway {
-		return g.create(ctx, r, accessPolicies, "AccessPolicy", fields{"rateLimits": limitByAddress(requests, per)})
+func (g *Guards) createRateLimit(ctx context.Context, r Route, requests int, per string) error {
+	if !g.forEnvoyGateway {
+		return g.createPolicy(ctx, r, accessPolicies, "AccessPolicy", fields{"rateLimits": limitByAddress(requests, per)})
 	}
 	rule := fields{"limit": fields{"requests": requests, "unit": per},
 		"clientSelectors": []any{fields{"sourceCIDR": fields{"type": "Distinct", "value": "0.0.0.0/0"}}}}
-	return g.create(ctx, r, backendPolicies, "BackendTrafficPolicy",
+	return g.createPolicy(ctx, r, backendPolicies, "BackendTrafficPolicy",
 		fields{"rateLimit": fields{"local": fields{"rules": []any{rule}}}})
 }
 
@@ -93,19 +93,19 @@ func (g *Guards) requireToken(ctx context.Context, r Route) (http.Header, error)
 	if err != nil {
 		return nil, err
 	}
-	resource, kind, spec := g.login(audience)
-	return http.Header{"Authorization": {"Bearer " + token}}, g.create(ctx, r, resource, kind, spec)
+	resource, kind, spec := g.jwtPolicy(audience)
+	return http.Header{"Authorization": {"Bearer " + token}}, g.createPolicy(ctx, r, resource, kind, spec)
 }
 
-func (g *Guards) requirePassword(ctx context.Context, r Route, slow bool) (http.Header, error) {
+func (g *Guards) requirePassword(ctx context.Context, r Route, useBcrypt bool) (http.Header, error) {
 	password, key := rand.Text(), "auth"
-	if g.envoyGateway {
+	if g.forEnvoyGateway {
 		key = ".htpasswd"
 	}
 	sum := sha1.Sum([]byte(password)) //nolint:gosec // See the import.
 	hash := []byte("{SHA}" + base64.StdEncoding.EncodeToString(sum[:]))
 	var err error
-	if slow {
+	if useBcrypt {
 		hash, err = bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	}
 	if err == nil {
@@ -116,7 +116,7 @@ func (g *Guards) requirePassword(ctx context.Context, r Route, slow bool) (http.
 	}
 	header := http.Header{"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte("user:"+password))}}
 	secret := fields{"name": r.Name}
-	return header, g.secure(ctx, r, fields{"authentication": fields{"basic": fields{"secretRef": secret}}},
+	return header, g.applyPolicy(ctx, r, fields{"authentication": fields{"basic": fields{"secretRef": secret}}},
 		fields{"basicAuth": fields{"users": secret}})
 }
 
@@ -129,11 +129,11 @@ func (g *Guards) requireKey(ctx context.Context, r Route) (http.Header, error) {
 	secret := fields{"name": r.Name}
 	ours := fields{"secretRef": secret, "from": []any{fields{"header": name}}}
 	theirs := fields{"credentialRefs": []any{secret}, "extractFrom": []any{fields{"headers": []any{name}}}}
-	return http.Header{name: {key}}, g.secure(ctx, r, fields{"authentication": fields{"apiKey": ours}},
+	return http.Header{name: {key}}, g.applyPolicy(ctx, r, fields{"authentication": fields{"apiKey": ours}},
 		fields{"apiKeyAuth": theirs})
 }
 
-// createSecret creates a Secret with the name of a route.
+// createSecret creates a Secret that has the same name as the route.
 func (g *Guards) createSecret(ctx context.Context, r Route, key, value string) error {
 	o := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: r.Name}, StringData: map[string]string{key: value}}
 	g.client.mark(o)

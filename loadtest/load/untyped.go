@@ -15,8 +15,8 @@ import (
 
 type fields = map[string]any
 
-// create creates an object of a custom kind, with the name of a route.
-func (a *Client) create(ctx context.Context, r Route, resource schema.GroupVersionResource, kind string,
+// createCustom creates a custom resource that has the same name and namespace as the route.
+func (a *Client) createCustom(ctx context.Context, r Route, resource schema.GroupVersionResource, kind string,
 	spec fields) error {
 	o := &unstructured.Unstructured{Object: fields{"spec": spec}}
 	o.SetGroupVersionKind(resource.GroupVersion().WithKind(kind))
@@ -28,7 +28,7 @@ func (a *Client) create(ctx context.Context, r Route, resource schema.GroupVersi
 	return nil
 }
 
-// patch merges fields into the spec of such an object.
+// patch merges fields into the spec of the custom resource that has the same name and namespace as the route.
 func (a *Client) patch(ctx context.Context, r Route, resource schema.GroupVersionResource, spec fields) error {
 	patch, err := json.Marshal(fields{"spec": spec})
 	if err == nil {

@@ -62,23 +62,23 @@ func installContour(ctx context.Context, k install.Kubectl, examples string) err
 	if err := k.Apply(ctx, contourManifest); err != nil {
 		return err
 	}
-	// The cluster no longer serves these kinds in the versions that Contour asks for.
+	// The cluster no longer serves these kinds in the API versions that Contour requests.
 	const withoutAlphaKinds = `[
 		{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "--disable-feature=tlsroutes"},
 		{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "--disable-feature=tcproutes"},
 		{"op": "add", "path": "/spec/template/spec/containers/0/args/-",
 		 "value": "--disable-feature=backendtlspolicies"}]`
-	// A local container cannot have a program of its own in /bin.
+	// Containers in the local cluster cannot have their own binary in /bin, so look it up on PATH.
 	const fromPath = `{"spec": {"template": {"spec": {"containers": [
 		{"name": "shutdown-manager", "command": ["contour"]}]}}}}`
 	for _, args := range [][]string{
 		{"wait", "--for=condition=Complete", "--timeout=3m", "jobs", "--all"},
-		{"delete", "jobs", "--all"}, // its pod would count as part of the control plane
+		{"delete", "jobs", "--all"}, // The job's pod would count as part of the control plane.
 		apply("contour/03-contour", "deployment/03-envoy-deployment"),
 		{"scale", "deployments", "--all", "--replicas=0"},
 		{"patch", "deployment/contour", "--type=json", "--patch", withoutAlphaKinds},
 		{"patch", "deployment/envoy", "--patch", fromPath},
-		{"delete", "pods", "--all", "--grace-period=1"}, // Envoy's would drain for five minutes
+		{"delete", "pods", "--all", "--grace-period=1"}, // Envoy's pod would otherwise drain for five minutes.
 		{"scale", "deployments", "--all", "--replicas=1"},
 		{"rollout", "status", "--timeout=3m", "deployment/contour", "deployment/envoy"},
 		{"wait", "--for=jsonpath={.status.addresses[0].value}", "--timeout=3m", "gateway/contour"},

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// TLS opens HTTPS connections to one address. Unlike an http.Client, it never replaces a connection that was closed, so
-// its user learns of each.
+// TLS opens HTTPS connections to one address. Unlike an http.Client, it never replaces a closed connection, so the
+// caller notices every close.
 type TLS struct {
 	Address string // HOST:PORT
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
@@ -29,9 +29,9 @@ type Conn struct {
 	reader *bufio.Reader
 }
 
-// Response is what a request on a Conn returned.
+// Response is the response to a request on a Conn.
 type Response struct {
-	Serial  string // of the server's certificate, in decimal
+	Serial  string // the serial number of the server's certificate, in decimal
 	Code    int
 	Headers http.Header
 	Body    []byte
@@ -41,8 +41,8 @@ type Response struct {
 // connTimeout is how long a handshake or a request may take.
 const connTimeout = time.Minute
 
-// Open makes a full handshake for a hostname. If the certificate is not valid for it, the error wraps a
-// *tls.CertificateVerificationError.
+// Open connects and performs a full TLS handshake for a hostname. If the certificate is not valid for the hostname, the
+// error wraps a *tls.CertificateVerificationError.
 func (t TLS) Open(ctx context.Context, host string) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connTimeout)
 	defer cancel()
@@ -50,7 +50,8 @@ func (t TLS) Open(ctx context.Context, host string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The default adds a post-quantum key to each attempt, whose CPU time the subject would lack.
+	// The default curves add a post-quantum key to each handshake, which would take CPU time from the system under
+	// test.
 	conn := tls.Client(raw, &tls.Config{ServerName: host, RootCAs: t.Roots,
 		CurvePreferences: []tls.CurveID{tls.X25519}})
 	if err := conn.HandshakeContext(ctx); err != nil {

@@ -38,7 +38,7 @@ func TestMeasureAlertsFire(t *testing.T) {
 	a.signal(a.pidsOf("default/")[0], syscall.SIGSEGV)
 	a.fires("FleetgateEnvoyCrashed", `gateway="gw"`)
 	a.lostReplicas()
-	row(t, "alerts that fired", "%v", a.prometheus.Fired(t, "1h"))
+	row(t, "alerts that fired", "%v", a.prometheus.FiredAlerts(t, "1h"))
 }
 
 func startAlerting(t *testing.T) alerting {
@@ -61,13 +61,13 @@ func startAlerting(t *testing.T) alerting {
 global: {scrape_interval: 2s, evaluation_interval: 2s}
 rule_files: [%q]
 scrape_configs: [{job_name: fleetgate-replicas, static_configs: [{targets: %s}]}]`,
-		prometheus.ImpatientRules(t, wait), targets))}
+		prometheus.FastFiringRules(t, wait), targets))}
 }
 
 // isQuiet checks that nothing fires without a fault.
 func (a alerting) isQuiet() {
 	a.prometheus.Await(a.t, `count_over_time(fleetgate_objects{kind="Route", state="live"}[1m]) > 10`)
-	if fired := a.prometheus.Fired(a.t, "10s"); len(fired) > 0 { // before its first scrape, FleetgateNoMetrics does
+	if fired := a.prometheus.FiredAlerts(a.t, "10s"); len(fired) > 0 { // before its first scrape, FleetgateNoMetrics does
 		a.t.Fatalf("without a fault, these fire: %v", fired)
 	}
 }

@@ -1,3 +1,3 @@
-// Package release tests what `make release` and `go install` give to a user, outside the repository. It contains only
-// tests.
+// Package release tests the results of `make release` and `go install` as a user would use them, outside the
+// repository. It contains only tests.
 package release

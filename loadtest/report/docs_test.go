@@ -334,7 +334,7 @@ func killsTable(t *testing.T) string {
 func fanoutTable(t *testing.T) string {
 	run, at := committedRun(t, fanoutRun), size{"proxies": 1000}
 	rows := [][]string{{"1,000 Envoys", "until all have the change", "CPU for it", "memory", "by CPU"}}
-	for _, subject := range []string{result.Fleetgate, "linear-cache", "snapshot-cache", floor} {
+	for _, subject := range []string{result.Fleetgate, "linear-cache", "snapshot-cache", floorSubject} {
 		row := []string{title(subject)}
 		for _, metric := range []string{"all-proxies", "cpu-per-change", "memory"} {
 			row = append(row, format(median(run.of(subject, metric, at)), result.Find(metric).Unit))

@@ -15,13 +15,13 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
 
-// tieBelow is the smallest factor that counts as a win.
-const tieBelow = 1.1
+// minWinFactor is the smallest factor that counts as a win.
+const minWinFactor = 1.1
 
-// pair contains what one run measured for Fleetgate and for another subject, at the same size.
+// pair holds the values that one run measured for Fleetgate and for another subject, at the same size.
 type pair struct{ ours, theirs []float64 }
 
-// outcome is the result of a duel for Fleetgate.
+// outcome is the result of a comparison, from Fleetgate's point of view.
 type outcome string
 
 const (
@@ -30,17 +30,18 @@ const (
 	loss outcome = "loss"
 )
 
-// duel compares one metric of Fleetgate and of a peer.
-type duel struct {
+// peerComparison compares Fleetgate with another control plane on one metric.
+type peerComparison struct {
 	peer         string
 	metric       result.Metric
 	ours, theirs float64 // the medians
-	lead         float64 // how many times better Fleetgate is: below 1 if it is worse, 0 or +Inf if one side has 0
+	advantage    float64 // how many times better Fleetgate is: below 1 if it is worse, 0 or +Inf if one side has 0
 	outcome      outcome
 }
 
-// newDuel compares the pairs of one or more runs. A side wins if it wins in most of them.
-func newDuel(peer string, metric result.Metric, pairs []pair) duel {
+// newDuel compares Fleetgate with a peer, given one pair for each run. A side wins if it wins in more than half of the
+// runs.
+func newDuel(peer string, metric result.Metric, pairs []pair) peerComparison {
 	var ours, theirs, leads []float64
 	outcomes := map[outcome]int{}
 	for _, p := range pairs {
@@ -48,7 +49,7 @@ func newDuel(peer string, metric result.Metric, pairs []pair) duel {
 		leads = append(leads, p.lead(metric))
 		outcomes[p.outcome(metric)]++
 	}
-	d := duel{peer, metric, median(ours), median(theirs), median(leads), tie}
+	d := peerComparison{peer, metric, median(ours), median(theirs), median(leads), tie}
 	for o, count := range outcomes {
 		if 2*count > len(pairs) {
 			d.outcome = o
@@ -69,13 +70,13 @@ func (p pair) lead(metric result.Metric) float64 {
 	}
 }
 
-// outcome is a tie if the medians are close, or if the middle halves of the values overlap. A test of significance
-// would find too many winners, because the values within a run are not independent.
+// outcome returns the result of one run. It is a tie if the medians are close, or if the interquartile ranges overlap.
+// A significance test would find too many winners, because the values within a run are not independent.
 func (p pair) outcome(metric result.Metric) outcome {
 	ourLow, ourHigh := quartiles(p.ours)
 	theirLow, theirHigh := quartiles(p.theirs)
 	switch lead := p.lead(metric); {
-	case max(lead, 1/lead) < tieBelow, ourLow <= theirHigh && theirLow <= ourHigh:
+	case max(lead, 1/lead) < minWinFactor, ourLow <= theirHigh && theirLow <= ourHigh:
 		return tie
 	case lead > 1:
 		return win
@@ -89,8 +90,8 @@ func quartiles(values []float64) (low, high float64) {
 	return stat.Quantile(0.25, stat.Empirical, sorted, nil), stat.Quantile(0.75, stat.Empirical, sorted, nil)
 }
 
-// total returns the sums of the values of the pairs, as one pair.
-func total(pairs []pair) pair {
+// sumPairs adds up all values of each side, and returns the two sums as one pair.
+func sumPairs(pairs []pair) pair {
 	var ours, theirs float64
 	for _, p := range pairs {
 		ours, theirs = ours+floats.Sum(p.ours), theirs+floats.Sum(p.theirs)
@@ -99,13 +100,14 @@ func total(pairs []pair) pair {
 }
 
 // factor returns how many times better the better side is.
-func (d duel) factor() float64 { return max(d.lead, 1/d.lead) }
+func (d peerComparison) factor() float64 { return max(d.advantage, 1/d.advantage) }
 
 // String says who won, and by what factor.
-func (d duel) String() string { return words(d, d) }
+func (d peerComparison) String() string { return describeComparisons(d, d) }
 
-// words describes duels with the same peer, metric and outcome, given those with the smallest and the largest factor.
-func words(least, most duel) string {
+// describeComparisons describes a set of comparisons with the same peer, metric and outcome. least and most are the
+// comparisons with the smallest and the largest factor.
+func describeComparisons(least, most peerComparison) string {
 	winner, own, other := title(result.Fleetgate), least.ours, least.theirs
 	if least.outcome == loss {
 		winner, own, other = title(least.peer), other, own
@@ -132,11 +134,11 @@ var comparatives = map[result.Unit]string{
 	result.Bytes: "smaller", result.Count: "fewer",
 }
 
-var titles = map[string]string{result.Fleetgate: "Fleetgate", "envoy-gateway": "Envoy Gateway",
+var subjectTitles = map[string]string{result.Fleetgate: "Fleetgate", "envoy-gateway": "Envoy Gateway",
 	"contour": "Contour"}
 
-// title returns the name of a subject in sentences.
-func title(subject string) string { return cmp.Or(titles[subject], subject) }
+// title returns the display name of a subject.
+func title(subject string) string { return cmp.Or(subjectTitles[subject], subject) }
 
-// isFleetgate reports whether a subject is Fleetgate, with any settings: "fleetgate with scoped routes".
+// isFleetgate reports whether a subject is Fleetgate or a variant of it, such as "fleetgate with scoped routes".
 func isFleetgate(subject string) bool { return strings.HasPrefix(subject, result.Fleetgate) }

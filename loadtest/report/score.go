@@ -13,8 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
 
-// floor is the subject that only writes prebuilt frames. It is a lower bound and not a peer, so it has no score.
-const floor = "floor"
+// floorSubject names the baseline xDS server that only writes prebuilt frames. It is a lower bound rather than a peer,
+// so it has no score.
+const floorSubject = "floor"
 
 const scoreNote = "Each study counts at the largest size that both sides reached in the same run; counts are totals " +
 	"of all sizes. Studies with the same winner share a row. A tie is a difference below 10 %, or one at which the " +
@@ -28,33 +29,33 @@ var longTitles = map[string]string{
 type score struct {
 	Peer  string
 	Title string
-	Tally string // the number of duels with each outcome
+	Tally string // a sentence with the number of wins, ties and losses
 	Bars  []bar  // from the largest win to the largest loss
 }
 
-// bar contains the duels of one metric that have the same outcome. A loss in one study is thus never averaged with wins
-// in others.
+// bar is one bar of the score chart. It holds the comparisons of one metric that have the same outcome, so that a loss
+// in one study is never averaged with wins in other studies.
 type bar struct {
-	duels   []duel // sorted by their factors
-	Studies []place
+	comparisons []peerComparison // sorted by their factors
+	Studies     []studyRef
 }
 
-// place is where a duel was measured.
-type place struct{ Study, Size string }
+// studyRef names the study and the size at which a comparison was measured.
+type studyRef struct{ Study, Size string }
 
-func (b bar) least() duel { return b.duels[0] }
-func (b bar) most() duel  { return b.duels[len(b.duels)-1] }
+func (b bar) smallest() peerComparison { return b.comparisons[0] }
+func (b bar) largest() peerComparison  { return b.comparisons[len(b.comparisons)-1] }
 
-// Metric, Outcome and Words are for the page.
-func (b bar) Metric() string   { return b.least().metric.Title }
-func (b bar) Outcome() outcome { return b.least().outcome }
-func (b bar) Words() string    { return words(b.least(), b.most()) }
+// Metric, Outcome and Words are called by the HTML template.
+func (b bar) Metric() string   { return b.smallest().metric.Title }
+func (b bar) Outcome() outcome { return b.smallest().outcome }
+func (b bar) Words() string    { return describeComparisons(b.smallest(), b.largest()) }
 
-// Endless reports whether the winner has 0, so that there is no factor.
-func (b bar) Endless() bool { return math.IsInf(b.least().factor(), 1) }
+// Endless reports whether the factor is infinite, because one side's value is 0.
+func (b bar) Endless() bool { return math.IsInf(b.smallest().factor(), 1) }
 
-// where names the studies of the bar, with the size if there is only one.
-func (b bar) where() string {
+// describeStudies lists the studies of the bar. If there is only one study, it adds the size.
+func (b bar) describeStudies() string {
 	var names []string
 	for _, p := range b.Studies {
 		names = append(names, p.Study)
@@ -65,14 +66,14 @@ func (b bar) where() string {
 	return strings.Join(names, ", ")
 }
 
-// rank sorts wins before ties, and ties before losses.
-func (b bar) rank() float64 {
-	return map[outcome]float64{win: -b.least().factor(), loss: b.least().factor()}[b.Outcome()]
+// sortKey returns a key that sorts wins before ties, and ties before losses.
+func (b bar) sortKey() float64 {
+	return map[outcome]float64{win: -b.smallest().factor(), loss: b.smallest().factor()}[b.Outcome()]
 }
 
-func isPeer(subject string) bool { return subject != floor && !isFleetgate(subject) }
+func isPeer(subject string) bool { return subject != floorSubject && !isFleetgate(subject) }
 
-// scores returns the score against each peer, by name.
+// scores returns the score against each peer, sorted by the peer's name.
 func (r *Report) scores() []score {
 	bars := map[string][]bar{}
 	for _, s := range r.studies() {
@@ -81,21 +82,21 @@ func (r *Report) scores() []score {
 				continue
 			}
 			for peer, rows := range pairedRows(group) {
-				d, at := decidingDuel(rows)
-				bars[peer] = addDuel(bars[peer], d, place{s.name, at})
+				d, at := decidingComparison(rows)
+				bars[peer] = addComparison(bars[peer], d, studyRef{s.name, at})
 			}
 		}
 	}
 	var all []score
 	for _, peer := range slices.Sorted(maps.Keys(bars)) {
-		slices.SortStableFunc(bars[peer], func(a, b bar) int { return cmp.Compare(a.rank(), b.rank()) })
-		all = append(all, score{title(peer), "Against " + cmp.Or(longTitles[peer], title(peer)), tally(bars[peer]),
-			bars[peer]})
+		slices.SortStableFunc(bars[peer], func(a, b bar) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
+		all = append(all,
+			score{title(peer), "Against " + cmp.Or(longTitles[peer], title(peer)), describeOutcomes(bars[peer]), bars[peer]})
 	}
 	return all
 }
 
-// pairedRows returns the rows of each peer that Fleetgate has too.
+// pairedRows groups rows by peer. It omits rows for which Fleetgate has no measurement.
 func pairedRows(rows []row) map[string][]row {
 	byPeer := map[string][]row{}
 	for _, r := range rows {
@@ -106,9 +107,9 @@ func pairedRows(rows []row) map[string][]row {
 	return byPeer
 }
 
-// decidingDuel returns the duel at the largest size of a peer's rows. Counts are added up instead, so that a wrong
-// response counts at any size.
-func decidingDuel(rows []row) (d duel, at string) {
+// decidingComparison returns the comparison at the largest size among a peer's rows. If the metric is a count, it sums
+// all sizes instead, so that a wrong response counts at any size.
+func decidingComparison(rows []row) (d peerComparison, at string) {
 	last := rows[len(rows)-1]
 	if last.metric.Unit != result.Count {
 		return newDuel(last.subject, last.metric, last.pairs), last.size.String()
@@ -120,30 +121,33 @@ func decidingDuel(rows []row) (d duel, at string) {
 	if len(rows) == 1 {
 		at = last.size.String()
 	}
-	return newDuel(last.subject, last.metric, []pair{total(pairs)}), at
+	return newDuel(last.subject, last.metric, []pair{sumPairs(pairs)}), at
 }
 
-func addDuel(bars []bar, d duel, at place) []bar {
-	i := slices.IndexFunc(bars, func(b bar) bool { return b.least().metric == d.metric && b.Outcome() == d.outcome })
+func addComparison(bars []bar, d peerComparison, at studyRef) []bar {
+	i := slices.IndexFunc(bars, func(b bar) bool { return b.smallest().metric == d.metric && b.Outcome() == d.outcome })
 	if i < 0 {
 		i, bars = len(bars), append(bars, bar{})
 	}
-	bars[i].duels, bars[i].Studies = append(bars[i].duels, d), append(bars[i].Studies, at)
-	slices.SortStableFunc(bars[i].duels, func(a, b duel) int { return cmp.Compare(a.factor(), b.factor()) })
+	bars[i].comparisons, bars[i].Studies = append(bars[i].comparisons, d), append(bars[i].Studies, at)
+	slices.SortStableFunc(bars[i].comparisons, func(a, b peerComparison) int {
+		return cmp.Compare(a.factor(), b.factor())
+	})
 	return bars
 }
 
-func tally(bars []bar) string {
+func describeOutcomes(bars []bar) string {
 	count := map[outcome]int{}
 	for _, b := range bars {
-		count[b.Outcome()] += len(b.duels)
+		count[b.Outcome()] += len(b.comparisons)
 	}
 	return fmt.Sprintf("Fleetgate wins %d, ties %d and loses %d of the comparisons",
 		count[win], count[tie], count[loss])
 }
 
-// unpaired names the studies in which one side lacks a figure that the other has, as when it did not finish.
-func (r *Report) unpaired() string {
+// unpairedNote returns a note that lists the studies in which only one side has some measurement, for example because
+// the other side did not finish.
+func (r *Report) unpairedNote() string {
 	var names []string
 	for _, s := range r.studies() {
 		if slices.ContainsFunc(s.runs, hasUnpaired) {
@@ -158,7 +162,7 @@ func (r *Report) unpaired() string {
 
 func hasUnpaired(run *result.Run) bool {
 	subjects := map[string]bool{}
-	for subject := range titles { // a peer that failed at once has a version and no series
+	for subject := range subjectTitles { // A peer that failed immediately has a version but no series.
 		if run.Versions[subject] != "" {
 			subjects[subject] = true
 		}
@@ -173,34 +177,34 @@ func hasUnpaired(run *result.Run) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(measured)), func(n int) bool { return n < len(subjects) })
 }
 
-// scoreTables returns the scores for a terminal.
+// scoreTables returns the scores as tables for the terminal.
 func (r *Report) scoreTables() []table {
 	var tables []table
 	for _, s := range r.scores() {
 		t := table{Title: s.Title + ": " + s.Tally, Head: []string{"Result", "Metric", "Studies"}}
 		for _, b := range s.Bars {
-			t.Lines = append(t.Lines, tableLine{Cells: []string{b.Words(), b.Metric(), b.where()}})
+			t.Lines = append(t.Lines, tableLine{Cells: []string{b.Words(), b.Metric(), b.describeStudies()}})
 		}
 		tables = append(tables, t)
 	}
 	if len(tables) > 0 {
-		tables[len(tables)-1].Note = strings.TrimSpace(strings.ReplaceAll(scoreNote, ". ", ".\n") + "\n" + r.unpaired())
+		tables[len(tables)-1].Note = strings.TrimSpace(strings.ReplaceAll(scoreNote, ". ", ".\n") + "\n" + r.unpairedNote())
 	}
 	return tables
 }
 
-// scoreChart draws the scores on one logarithmic axis, which reaches equally far for wins and for losses.
+// scoreChart draws the scores on one logarithmic axis, which extends equally far for wins and for losses.
 type scoreChart struct {
 	Scores  []score
 	Note    string
-	Decades int // on each side
+	Decades int // the powers of ten on each side of the axis
 }
 
 func (r *Report) scoreChart() scoreChart {
-	c := scoreChart{Scores: r.scores(), Note: strings.TrimSpace(scoreNote + " " + r.unpaired()), Decades: 1}
+	c := scoreChart{Scores: r.scores(), Note: strings.TrimSpace(scoreNote + " " + r.unpairedNote()), Decades: 1}
 	for _, s := range c.Scores {
 		for _, b := range s.Bars {
-			for _, d := range b.duels {
+			for _, d := range b.comparisons {
 				if d.outcome != tie && !math.IsInf(d.factor(), 1) {
 					c.Decades = max(c.Decades, int(math.Ceil(math.Log10(d.factor()))))
 				}
@@ -220,9 +224,9 @@ func (c scoreChart) Ticks() []string {
 }
 
 // Least and Most return the lengths of a bar's smallest and largest factor, in percent of the whole axis.
-func (c scoreChart) Least(b bar) string { return c.length(b.least()) }
-func (c scoreChart) Most(b bar) string  { return c.length(b.most()) }
+func (c scoreChart) Least(b bar) string { return c.barLength(b.smallest()) }
+func (c scoreChart) Most(b bar) string  { return c.barLength(b.largest()) }
 
-func (c scoreChart) length(d duel) string {
+func (c scoreChart) barLength(d peerComparison) string {
 	return fmt.Sprintf("%.1f", 50*min(1, math.Log10(d.factor())/float64(c.Decades)))
 }

@@ -7,23 +7,23 @@ import "slices"
 // Policy is a kind of policy under which the cost of a request is measured.
 type Policy struct{ Name, Title string }
 
-// NoPolicy is the name of the Policy of plain requests.
+// NoPolicy is the Policy name for requests to a route without a policy.
 const NoPolicy = "plain"
 
-// Policies lists them, in the order in which reports show them.
+// Policies lists the measured policies, in the order in which reports show them.
 var Policies = []Policy{{NoPolicy, "no policy"}, {"addresses", "an address list"}, {"jwt", "a JWT"},
 	{"limit", "a limit by address"}, {"password", "a password"}, {"bcrypt", "a bcrypt password (the peer has SHA-1)"},
 	{"api-key", "an API key"}}
 
-// BehindProxies is a plain request with an X-Forwarded-For, to a Gateway with trustedCIDRs. Only releases of Fleetgate
-// are measured with it.
+// BehindProxies stands for a request with an X-Forwarded-For header and no policy, sent to a Gateway with trustedCIDRs.
+// It is measured only for releases of Fleetgate.
 var BehindProxies = Policy{"trusted", "no policy, behind trustedCIDRs"}
 
-// Alone returns the policy for the figures of a subject that gets its requests while no other does.
+// Alone returns the variant of p that labels measurements taken while no other subject receives requests.
 func (p Policy) Alone() Policy { return Policy{p.Name + "-alone", p.Title + ", measured alone"} }
 
-// RequestMetrics returns the names of the metrics of a request under a policy: the proxy's CPU time, and the 99th
-// percentile.
+// RequestMetrics returns the names of the two metrics for requests under a policy: the proxy's CPU time per request,
+// and the 99th percentile of the latency.
 func RequestMetrics(policy string) (cpu, p99 string) {
 	return "request-cpu-" + policy, "request-p99-" + policy
 }

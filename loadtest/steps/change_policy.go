@@ -14,18 +14,19 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// changePolicy gives every route of the run a JWT and a rate limit. It then switches the audience of one policy to and
-// fro, so that a token is refused and admitted in turn, and measures until the first response shows that.
+// changePolicy is a step that gives every route a JWT policy and a rate limit. It then switches one policy's audience
+// back and forth, so that a token is alternately denied and accepted. It measures the time until the first response
+// reflects each change.
 type changePolicy struct {
 	Count int
-	Every time.Duration // between changes; longer if a change takes longer
+	Every time.Duration // the interval between changes; a slow change extends it
 }
 
 const (
 	audience      = "shop"
 	otherAudience = "other"
-	// policyPatience is how long a subject may take to enforce all policies.
-	policyPatience = 10 * time.Minute
+	// policyTimeout is how long a subject may take to enforce all policies.
+	policyTimeout = 10 * time.Minute
 )
 
 func (s *changePolicy) Estimate() time.Duration { return time.Duration(s.Count)*s.Every + time.Minute }
@@ -51,24 +52,24 @@ func (s *changePolicy) Run(ctx context.Context, b *study.Bench) error {
 	defer stranger.Close()
 	defer user.Close()
 	user.Header = http.Header{"Authorization": {"Bearer " + token}}
-	for _, r := range all { // the study counts only if every route has its policy
-		if _, err := untilStatus(ctx, stranger, r, policyPatience, isRefused); err != nil {
+	for _, r := range all { // The results are valid only if every route enforces its policy.
+		if _, err := awaitStatus(ctx, stranger, r, policyTimeout, isRefused); err != nil {
 			return err
 		}
 	}
 	if b.Subject.Local != nil {
-		if err := untilQuiet(ctx, b, policyPatience, func() int64 { return 0 }); err != nil {
+		if err := untilQuiet(ctx, b, policyTimeout, func() int64 { return 0 }); err != nil {
 			b.Note("%s was still busy when the changes began: %v", b.Subject.Name, err)
 		}
 	}
 	route := all[len(all)/2]
-	if _, err := untilStatus(ctx, user, route, stepTimeout, isAdmitted); err != nil {
+	if _, err := awaitStatus(ctx, user, route, stepTimeout, isAdmitted); err != nil {
 		return err
 	}
-	return s.change(ctx, b, guards, user, route)
+	return s.measureChanges(ctx, b, guards, user, route)
 }
 
-func (s *changePolicy) change(ctx context.Context, b *study.Bench, guards *load.Guards, user *probe.Client,
+func (s *changePolicy) measureChanges(ctx context.Context, b *study.Bench, guards *load.Guards, user *probe.Client,
 	route load.Route) error {
 	m, err := newMeter(ctx, b)
 	if err != nil {
@@ -85,7 +86,7 @@ func (s *changePolicy) change(ctx context.Context, b *study.Bench, guards *load.
 			return fmt.Errorf("changing a policy: %w", err)
 		}
 		written := time.Now()
-		seen, err := untilStatus(ctx, user, route, stepTimeout, want)
+		seen, err := awaitStatus(ctx, user, route, stepTimeout, want)
 		if err != nil {
 			return err
 		}
@@ -111,9 +112,10 @@ func isAdmitted(code int) bool { return code == http.StatusOK }
 
 func isRefused(code int) bool { return code == http.StatusUnauthorized || code == http.StatusForbidden }
 
-// untilStatus asks a route until it answers with a status, and returns when it did. It asks every 2 ms, and later every
-// 2 % of the time so far, so that a slow subject is not charged for many requests.
-func untilStatus(ctx context.Context, c *probe.Client, r load.Route, limit time.Duration,
+// awaitStatus polls a route until it responds with a wanted status, and returns the time of that response. The polling
+// interval is 2 ms or 2% of the elapsed time, whichever is longer, so that a slow subject does not also pay for many
+// requests.
+func awaitStatus(ctx context.Context, c *probe.Client, r load.Route, limit time.Duration,
 	want func(code int) bool) (time.Time, error) {
 	for began := time.Now(); ; {
 		code, err := c.Status(ctx, r.Host)

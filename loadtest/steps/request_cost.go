@@ -19,27 +19,28 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// requestCost creates a route for each of result.Policies, and measures what a request that it admits costs. The
-// policies take short turns in a random order. In one turn, all subjects get their requests at the same time, so a slow
-// spell of the machine hits all of them. Then each has a turn alone, in which the others do not change its costs.
+// requestCost is a step that creates a route for each of result.Policies, and measures the cost of an allowed request.
+// The policies are measured in short turns, in random order. In the first turn for a policy, all subjects get requests
+// at the same time, so that a slow period of the machine affects them equally. Then each subject gets a turn alone, so
+// that other subjects cannot affect its costs.
 type requestCost struct {
 	Rounds      int
 	Turn        time.Duration
-	Connections int // each has one request under way at all times
+	Connections int // each connection has one request in flight at all times
 }
 
-// guarded is a route with a client that its policy admits.
-type guarded struct {
+// policyRoute is a route with a policy, and a client that the policy allows.
+type policyRoute struct {
 	bench  *study.Bench
 	policy result.Policy
 	route  load.Route
 	client *probe.Client
 }
 
-// refusing names, for the policies that admit a request without credentials, a twin that does not.
-var refusing = map[string]string{"addresses": "no-addresses", "limit": "low-limit"}
+// denyingVariant maps each policy that allows requests without credentials to a variant that denies them.
+var denyingVariant = map[string]string{"addresses": "no-addresses", "limit": "low-limit"}
 
-// Estimate is the share of one subject among two: its own turns, and half of those that they have together.
+// Estimate returns the time for one of two subjects: the turns that it runs alone, plus half of the shared turns.
 func (s *requestCost) Estimate() time.Duration {
 	return time.Duration((s.Rounds+1)*(len(result.Policies)+1))*s.Turn*3/2 + 10*time.Second
 }
@@ -52,9 +53,9 @@ func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) er
 	if s.Rounds < 1 || s.Turn <= 0 || s.Connections < 1 {
 		return errors.New("want positive rounds, turn and connections")
 	}
-	var subjects [][]guarded
+	var subjects [][]policyRoute
 	for _, b := range benches {
-		routes, err := guardedRoutes(ctx, b)
+		routes, err := createPolicyRoutes(ctx, b)
 		for _, g := range routes {
 			defer g.client.Close()
 		}
@@ -64,19 +65,22 @@ func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) er
 			return err
 		}
 	}
-	subjects, err := s.rounds(ctx, subjects, func(done float64) { benches[0].Progress(0.9 * done) })
+	subjects, err := s.measureRounds(ctx, subjects, func(done float64) { benches[0].Progress(0.9 * done) })
 	if err != nil {
 		return err
 	}
-	return s.behindProxies(ctx, subjects, func(done float64) { benches[0].Progress(0.9 + 0.1*done) })
+	return s.measureBehindProxies(ctx, subjects, func(done float64) { benches[0].Progress(0.9 + 0.1*done) })
 }
 
-// rounds measures the routes of all subjects, which have the same policies. It returns the subjects that did not fail.
-func (s *requestCost) rounds(ctx context.Context, subjects [][]guarded, progress func(float64)) ([][]guarded, error) {
+// measureRounds measures the routes of all subjects, which must have the same policies. It returns the subjects that
+// did not fail.
+func (s *requestCost) measureRounds(ctx context.Context, subjects [][]policyRoute,
+	progress func(float64)) ([][]policyRoute, error) {
 	for round := 0; round <= s.Rounds && len(subjects) > 0; round++ {
 		for _, policy := range rand.Perm(len(subjects[0])) {
 			var err error
-			if subjects, err = s.turns(ctx, subjects, policy, round > 0); err != nil { // the first only warms up
+			// Round 0 is only a warm-up.
+			if subjects, err = s.measurePolicy(ctx, subjects, policy, round > 0); err != nil {
 				return nil, err
 			}
 		}
@@ -85,11 +89,12 @@ func (s *requestCost) rounds(ctx context.Context, subjects [][]guarded, progress
 	return subjects, nil
 }
 
-// turns runs one turn of the given policy on all subjects concurrently, and then one on each of several subjects alone.
-// It returns the subjects that did not fail.
-func (s *requestCost) turns(ctx context.Context, subjects [][]guarded, policy int, counts bool) ([][]guarded, error) {
-	run := func(i int, g guarded) error {
-		err := s.turn(ctx, g, counts)
+// measurePolicy runs one turn of a policy on all subjects concurrently. If there are several subjects, it then runs one
+// turn on each subject alone. It returns the subjects that did not fail.
+func (s *requestCost) measurePolicy(ctx context.Context, subjects [][]policyRoute, policy int,
+	recorded bool) ([][]policyRoute, error) {
+	run := func(i int, g policyRoute) error {
+		err := s.measureTurn(ctx, g, recorded)
 		if err != nil {
 			subjects[i] = nil
 		}
@@ -101,26 +106,26 @@ func (s *requestCost) turns(ctx context.Context, subjects [][]guarded, policy in
 	}
 	err := work.Wait()
 	for _, i := range rand.Perm(len(subjects)) {
-		if err == nil && counts && len(subjects) > 1 && subjects[i] != nil {
+		if err == nil && recorded && len(subjects) > 1 && subjects[i] != nil {
 			g := subjects[i][policy]
 			g.policy = g.policy.Alone()
 			err = run(i, g)
 		}
 	}
-	return slices.DeleteFunc(subjects, func(routes []guarded) bool { return routes == nil }), err
+	return slices.DeleteFunc(subjects, func(routes []policyRoute) bool { return routes == nil }), err
 }
 
-// guardedRoutes creates a route for each policy. The caller must close their clients, also after an error.
-func guardedRoutes(ctx context.Context, b *study.Bench) (all []guarded, err error) {
+// createPolicyRoutes creates a route for each policy. The caller must close the routes' clients, even after an error.
+func createPolicyRoutes(ctx context.Context, b *study.Bench) (all []policyRoute, err error) {
 	guards, errGuards := b.Subject.Load.NewGuards(ctx, !runsFleetgate(b))
-	address, err := oneProxy(ctx, b)
+	address, err := singleProxyAddress(ctx, b)
 	if err := errors.Join(errGuards, err); err != nil {
 		return nil, err
 	}
 	for _, policy := range result.Policies {
 		client := probe.New(address, b.Subject.Dial)
-		route, err := admitting(ctx, b, guards, policy.Name, client)
-		all = append(all, guarded{b, policy, route, client})
+		route, err := createPolicyRoute(ctx, b, guards, policy.Name, client)
+		all = append(all, policyRoute{b, policy, route, client})
 		if err != nil {
 			return all, fmt.Errorf("%s: %w", policy.Title, err)
 		}
@@ -128,18 +133,20 @@ func guardedRoutes(ctx context.Context, b *study.Bench) (all []guarded, err erro
 	return all, nil
 }
 
-// runsFleetgate reports whether a subject is Fleetgate, or an earlier release of it, whose name is its version.
+// runsFleetgate reports whether a subject is the current Fleetgate or an earlier release. An earlier release is named
+// after its version.
 func runsFleetgate(b *study.Bench) bool {
 	return b.Subject.Name == result.Fleetgate || b.Subject.Name == b.Subject.Version
 }
 
-// oneProxy returns the address of one proxy of a local subject, and otherwise that of its Gateway. A request costs more
-// if the same connections are spread over more proxies, and subjects differ in how many they have.
-func oneProxy(ctx context.Context, b *study.Bench) (string, error) {
+// singleProxyAddress returns the address of one proxy if the subject is local, and the Gateway's address otherwise.
+// Using one proxy keeps the comparison fair: subjects have different numbers of proxies, and a request costs more if
+// the same connections are spread over more proxies.
+func singleProxyAddress(ctx context.Context, b *study.Bench) (string, error) {
 	if b.Subject.Local == nil {
 		return b.Subject.Address, nil
 	}
-	pods, err := podsLike(ctx, b, b.Subject.Local.Proxies)
+	pods, err := matchingPods(ctx, b, b.Subject.Local.Proxies)
 	i := slices.IndexFunc(pods, isReady)
 	if i < 0 {
 		return "", errors.Join(err, fmt.Errorf("%s has no ready proxy", b.Subject.Name))
@@ -147,8 +154,9 @@ func oneProxy(ctx context.Context, b *study.Bench) (string, error) {
 	return podAddress(ctx, b, pods[i], b.Subject.Load.Target.Port, stepTimeout)
 }
 
-// admitting creates a route with a policy, and returns when the policy has refused a request and admits the client.
-func admitting(ctx context.Context, b *study.Bench, guards *load.Guards, policy string,
+// createPolicyRoute creates a route with a policy. It returns once the policy is known to be enforced and allows the
+// client.
+func createPolicyRoute(ctx context.Context, b *study.Bench, guards *load.Guards, policy string,
 	client *probe.Client) (load.Route, error) {
 	route := b.Subject.Load.NewRoute()
 	if policy != result.NoPolicy {
@@ -161,17 +169,18 @@ func admitting(ctx context.Context, b *study.Bench, guards *load.Guards, policy 
 		return route, err
 	}
 	if policy != result.NoPolicy {
-		if err := untilRefusing(ctx, b, guards, policy, route); err != nil {
+		if err := awaitDenial(ctx, b, guards, policy, route); err != nil {
 			return route, err
 		}
 	}
-	_, err := untilStatus(ctx, client, route, stepTimeout, isAdmitted)
+	_, err := awaitStatus(ctx, client, route, stepTimeout, isAdmitted)
 	return route, err
 }
 
-// untilRefusing waits until a route refuses a stranger, or else until a later one with the twin of its policy does.
-func untilRefusing(ctx context.Context, b *study.Bench, guards *load.Guards, policy string, route load.Route) error {
-	if twin, needed := refusing[policy]; needed {
+// awaitDenial waits until a route denies a request without credentials. If the policy allows such requests, it creates
+// a second route with the policy's denyingVariant, and waits for that route instead.
+func awaitDenial(ctx context.Context, b *study.Bench, guards *load.Guards, policy string, route load.Route) error {
+	if twin, needed := denyingVariant[policy]; needed {
 		route = b.Subject.Load.NewRoute()
 		_, err := guards.Protect(ctx, route, twin)
 		if err = errors.Join(err, b.Subject.Load.Create(ctx, route)); err != nil {
@@ -180,14 +189,14 @@ func untilRefusing(ctx context.Context, b *study.Bench, guards *load.Guards, pol
 	}
 	stranger := probe.New(b.Subject.Address, b.Subject.Dial)
 	defer stranger.Close()
-	_, err := untilStatus(ctx, stranger, route, stepTimeout, func(code int) bool {
+	_, err := awaitStatus(ctx, stranger, route, stepTimeout, func(code int) bool {
 		return isRefused(code) || code == http.StatusTooManyRequests
 	})
 	return err
 }
 
-// turn sends requests to one route for a turn. Any response but 200 is an error.
-func (s *requestCost) turn(ctx context.Context, g guarded, counts bool) error {
+// measureTurn sends requests to one route for the duration s.Turn. Any status other than 200 is an error.
+func (s *requestCost) measureTurn(ctx context.Context, g policyRoute, recorded bool) error {
 	m, err := newMeter(ctx, g.bench)
 	if err != nil {
 		return err
@@ -207,7 +216,7 @@ func (s *requestCost) turn(ctx context.Context, g guarded, counts bool) error {
 			return nil
 		})
 	}
-	if err := work.Wait(); err != nil || !counts {
+	if err := work.Wait(); err != nil || !recorded {
 		return err
 	}
 	since, _, err := m.read(ctx)

@@ -13,16 +13,18 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// trustingFleet is an EnvoyFleet that takes the clients of a study for proxies. Its verb takes the namespace.
-const trustingFleet = `apiVersion: fleetgate.io/v1alpha1
+// trustedCIDRsFleet is the manifest of an EnvoyFleet that trusts the study's clients as proxies. The %s is the
+// namespace.
+const trustedCIDRsFleet = `apiVersion: fleetgate.io/v1alpha1
 kind: EnvoyFleet
 metadata: {name: trusting, namespace: %s}
 spec: {clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8]}}}`
 
-// behindProxies measures result.BehindProxies, on the local subjects that run Fleetgate. It changes their Gateways, so
-// it comes last.
-func (s *requestCost) behindProxies(ctx context.Context, subjects [][]guarded, progress func(float64)) (err error) {
-	var trusting [][]guarded
+// measureBehindProxies measures result.BehindProxies on the local subjects that run Fleetgate. It changes their
+// Gateways, so it must run last.
+func (s *requestCost) measureBehindProxies(ctx context.Context, subjects [][]policyRoute,
+	progress func(float64)) (err error) {
+	var trusting [][]policyRoute
 	for _, routes := range subjects {
 		b := routes[0].bench
 		if !runsFleetgate(b) || b.Subject.Local == nil {
@@ -33,18 +35,18 @@ func (s *requestCost) behindProxies(ctx context.Context, subjects [][]guarded, p
 			return failed
 		}
 		defer func() { err = errors.Join(err, undo()) }()
-		client, failed := forwardingClient(ctx, b)
+		client, failed := newForwardedClient(ctx, b)
 		if failed != nil {
 			return fmt.Errorf("%s of %s: %w", result.BehindProxies.Title, b.Subject.Name, failed)
 		}
 		defer client.Close()
-		trusting = append(trusting, []guarded{{b, result.BehindProxies, routes[0].route, client}})
+		trusting = append(trusting, []policyRoute{{b, result.BehindProxies, routes[0].route, client}})
 	}
-	_, err = s.rounds(ctx, trusting, progress)
+	_, err = s.measureRounds(ctx, trusting, progress)
 	return err
 }
 
-// trustClients gives the Gateway of a subject the trustingFleet, until undo is called.
+// trustClients applies trustedCIDRsFleet to a subject's Gateway until undo is called.
 func trustClients(ctx context.Context, b *study.Bench) (undo func() error, err error) {
 	gateway, k := b.Subject.Load.Target.Gateway, kubectl(b)
 	was, err := k.Ask(ctx, "-n", gateway.Namespace, "get", "gateway", gateway.Name, "-o",
@@ -57,17 +59,18 @@ func trustClients(ctx context.Context, b *study.Bench) (undo func() error, err e
 			`{"spec": {"infrastructure": `+infrastructure+`}}`)
 		return err
 	}
-	if err := k.Apply(ctx, fmt.Sprintf(trustingFleet, gateway.Namespace)); err != nil {
+	if err := k.Apply(ctx, fmt.Sprintf(trustedCIDRsFleet, gateway.Namespace)); err != nil {
 		return nil, err
 	}
 	return func() error { return set(context.WithoutCancel(ctx), "null") },
 		set(ctx, `{"parametersRef": {"group": "fleetgate.io", "kind": "EnvoyFleet", "name": "trusting"}}`)
 }
 
-// forwardingClient returns a client with an X-Forwarded-For, once a list of addresses has admitted it by that header.
-func forwardingClient(ctx context.Context, b *study.Bench) (*probe.Client, error) {
+// newForwardedClient returns a client that sends an X-Forwarded-For header. It first waits until an address allow list
+// accepts requests because of that header.
+func newForwardedClient(ctx context.Context, b *study.Bench) (*probe.Client, error) {
 	guards, errGuards := b.Subject.Load.NewGuards(ctx, false)
-	address, err := oneProxy(ctx, b)
+	address, err := singleProxyAddress(ctx, b)
 	if err := errors.Join(errGuards, err); err != nil {
 		return nil, err
 	}
@@ -80,12 +83,12 @@ func forwardingClient(ctx context.Context, b *study.Bench) (*probe.Client, error
 		client.Header = header
 		return client
 	}
-	forwarded := http.Header{"X-Forwarded-For": {"192.0.2.7"}} // The list has only this range.
+	forwarded := http.Header{"X-Forwarded-For": {"192.0.2.7"}} // The allow list has only 192.0.2.0/24.
 	stranger, proxy := connect(nil), connect(forwarded)
 	defer stranger.Close()
 	defer proxy.Close()
-	if _, err = untilStatus(ctx, stranger, route, stepTimeout, isRefused); err == nil {
-		_, err = untilStatus(ctx, proxy, route, stepTimeout, isAdmitted)
+	if _, err = awaitStatus(ctx, stranger, route, stepTimeout, isRefused); err == nil {
+		_, err = awaitStatus(ctx, proxy, route, stepTimeout, isAdmitted)
 	}
-	return connect(forwarded), err // Its connections all go to the new listener.
+	return connect(forwarded), err // Return a new client, so that all its connections go to the new listener.
 }

@@ -12,25 +12,26 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// saas grows a Gateway to several numbers of HTTPS tenants, and measures at each what it costs at rest, to renew a
-// certificate, to change a route, an endpoint or a policy, and to add a tenant. studies/saas.yaml says how.
+// saas is a step that grows a Gateway to increasing numbers of HTTPS tenants. At each size, it measures the cost of
+// being idle, of renewing a certificate, of changing a route, an endpoint or a policy, and of adding a tenant. See
+// studies/saas.yaml for details.
 type saas struct {
-	Tenants   []int // ascending
-	Rounds    int   // for each kind of change, and at rest
-	Changes   int   // in a round, at most
-	Additions int   // tenants that are added one by one, each in a round of its own
-	Early     int   // tenants that are added one by one soon after those that come at once, and again at rest
-	// Round is the unit of a round's length. With 5 s, every round has the same share of Envoy's flushes of statistics.
+	Tenants   []int // the numbers of tenants to measure at, in ascending order
+	Rounds    int   // the number of rounds for each kind of change, and for the idle measurement
+	Changes   int   // the maximum number of changes in a round
+	Additions int   // the number of tenants to add one by one, each in its own round
+	Early     int   // the number of tenants to add one by one soon after a burst, and again when idle
+	// Every round lasts a multiple of Round. With 5 s, all rounds contain the same share of Envoy's stats flushes.
 	Round    time.Duration
-	Patience time.Duration // how long a subject may take to serve after the last write, and again to settle
+	Patience time.Duration // the timeout for serving a change after the last write, and also for settling
 	Faults   bool          // at the end, kill each replica and start another Envoy
 }
 
-// The time to start a cluster, to load a tenant into it, and for the faults, as estimates.
+// These are estimates of the time to start a cluster, to create one tenant, and to inject the faults.
 const (
-	clusterStart = 25 * time.Second
-	tenantLoad   = 60 * time.Millisecond
-	faultTime    = 15 * time.Second
+	clusterStartTime = 25 * time.Second
+	tenantLoadTime   = 60 * time.Millisecond
+	faultTime        = 15 * time.Second
 )
 
 func (s *saas) Estimate() time.Duration {
@@ -38,17 +39,17 @@ func (s *saas) Estimate() time.Duration {
 		return 0
 	}
 	most := time.Duration(slices.Max(s.Tenants))
-	sum := clusterStart + most*tenantLoad + time.Duration(len(s.Tenants)*(5*s.Rounds+s.Additions))*s.Round
+	sum := clusterStartTime + most*tenantLoadTime + time.Duration(len(s.Tenants)*(5*s.Rounds+s.Additions))*s.Round
 	if s.Early > 0 {
 		sum += time.Duration(len(s.Tenants)*(4+2*s.Early)) * s.Round
 	}
 	if s.Faults {
-		sum += faultTime + most*tenantLoad/6
+		sum += faultTime + most*tenantLoadTime/6
 	}
 	return sum
 }
 
-func (s *saas) check() error {
+func (s *saas) validate() error {
 	least := 2 * openConnections
 	for _, n := range s.Tenants {
 		if n < least {
@@ -66,7 +67,7 @@ func (s *saas) check() error {
 }
 
 func (s *saas) Run(ctx context.Context, b *study.Bench) (err error) {
-	if err := s.check(); err != nil {
+	if err := s.validate(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -83,7 +84,7 @@ func (s *saas) Run(ctx context.Context, b *study.Bench) (err error) {
 		p.size = map[string]int{"tenants": n}
 		err := p.measure(ctx, n)
 		if err == nil && i == len(s.Tenants)-1 && s.Faults && !b.Subject.Peer {
-			err = p.faults(ctx)
+			err = p.injectFaults(ctx)
 		}
 		if err = errors.Join(err, p.recordPeaks(ctx)); err != nil {
 			return fmt.Errorf("with %d tenants: %w", n, err)
@@ -94,33 +95,34 @@ func (s *saas) Run(ctx context.Context, b *study.Bench) (err error) {
 
 // measure grows the platform to n tenants, and takes all measurements of that size.
 func (p *platform) measure(ctx context.Context, n int) error {
-	if err := p.burst(ctx, n); err != nil {
+	if err := p.measureBurst(ctx, n); err != nil {
 		return err
 	}
-	if err := p.measureRest(ctx); err != nil {
+	if err := p.measureIdleCPU(ctx); err != nil {
 		return err
 	}
-	for _, c := range []change{p.renewal(), p.routeChange(), p.endpointChange()} {
-		if err := p.excuse(ctx, p.rounds(ctx, c, p.plan.Rounds, p.plan.Changes)); err != nil {
+	for _, c := range []changeKind{p.certificateRenewal(), p.routeChange(), p.endpointChange()} {
+		if err := p.toleratePeerTimeout(ctx, p.measureRounds(ctx, c, p.config.Rounds, p.config.Changes)); err != nil {
 			return err
 		}
 	}
-	// By now, Envoy had time to free the Listeners that the burst replaced.
+	// By now, Envoy has had time to free the Listeners that the burst replaced.
 	if err := p.recordMemory(ctx); err != nil {
 		return err
 	}
-	if err := p.excuse(ctx, p.rounds(ctx, p.addition(), p.plan.Additions, 1)); err != nil {
+	if err := p.toleratePeerTimeout(ctx, p.measureRounds(ctx, p.tenantAddition(), p.config.Additions, 1)); err != nil {
 		return err
 	}
-	if err := p.excuse(ctx, p.addRested(ctx)); err != nil {
+	if err := p.toleratePeerTimeout(ctx, p.addTenantsWhenIdle(ctx)); err != nil {
 		return err
 	}
-	return p.excuse(ctx, p.changePolicies(ctx))
+	return p.toleratePeerTimeout(ctx, p.changePolicies(ctx))
 }
 
-// excuse turns a peer's lateness into a note, so that its other measurements are still taken.
-func (p *platform) excuse(ctx context.Context, err error) error {
-	if p.bench.Subject.Peer && errors.Is(err, errLate) && ctx.Err() == nil {
+// toleratePeerTimeout turns a timeout of another control plane into a note in the report, so that its remaining
+// measurements are still taken.
+func (p *platform) toleratePeerTimeout(ctx context.Context, err error) error {
+	if p.bench.Subject.Peer && errors.Is(err, errTimeout) && ctx.Err() == nil {
 		p.bench.Note("%s with %d tenants: %v", p.bench.Subject.Name, p.size["tenants"], err)
 		return nil
 	}
@@ -141,11 +143,12 @@ func (p *platform) recordMemory(ctx context.Context) error {
 	return nil
 }
 
-// readPeaks updates the peaks of memory. It must be called before a process is killed, whose peak is then lost.
+// readPeaks updates peakMemory. It must be called before a process is killed, because the process's peak is lost with
+// it.
 func (p *platform) readPeaks(ctx context.Context) error {
 	used, err := p.bench.Subject.Usage(ctx)
 	for role, u := range used {
-		p.peaks[role] = max(p.peaks[role], u.Peak)
+		p.peakMemory[role] = max(p.peakMemory[role], u.Peak)
 	}
 	return err
 }
@@ -154,7 +157,7 @@ func (p *platform) recordPeaks(ctx context.Context) error {
 	if err := p.readPeaks(ctx); err != nil {
 		return err
 	}
-	p.record("replica-peak-memory", float64(p.peaks[study.ControlPlane]))
-	p.record("proxy-peak-memory", float64(p.peaks[study.Proxy]))
+	p.record("replica-peak-memory", float64(p.peakMemory[study.ControlPlane]))
+	p.record("proxy-peak-memory", float64(p.peakMemory[study.Proxy]))
 	return nil
 }

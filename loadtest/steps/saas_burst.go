@@ -17,9 +17,9 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/probe"
 )
 
-// burst creates tenants at once until there are total, and measures the time until each has answered. They bring their
-// certificates along, as in a migration.
-func (p *platform) burst(ctx context.Context, total int) error {
+// measureBurst creates tenants concurrently until there are total tenants, and measures the time until all are served.
+// Each tenant's certificate is created with the tenant, as in a migration.
+func (p *platform) measureBurst(ctx context.Context, total int) error {
 	updates, err := p.listenerUpdates(ctx)
 	if err != nil {
 		return err
@@ -37,8 +37,8 @@ func (p *platform) burst(ctx context.Context, total int) error {
 	}
 	p.record("burst-writes", time.Since(began).Seconds())
 	p.tenants = append(p.tenants, added...)
-	p.doing("waiting for all to answer")
-	if err := p.untilAllServed(ctx, added); err != nil {
+	p.reportActivity("waiting for all to answer")
+	if err := p.awaitAllServed(ctx, added); err != nil {
 		return err
 	}
 	p.record("burst", time.Since(began).Seconds())
@@ -53,12 +53,12 @@ func (p *platform) burst(ctx context.Context, total int) error {
 	if !p.bench.Subject.Peer {
 		p.record("listener-updates", float64(after-updates))
 	}
-	if err := p.excuse(ctx, p.addEarly(ctx)); err != nil {
+	if err := p.toleratePeerTimeout(ctx, p.addTenantsAfterBurst(ctx)); err != nil {
 		return err
 	}
-	p.doing("waiting for statuses")
+	p.reportActivity("waiting for statuses")
 	if err := p.settle(ctx, p.tenants[first:]...); err != nil {
-		return p.excuse(ctx, err)
+		return p.toleratePeerTimeout(ctx, err)
 	}
 	p.record("writes-per-burst-tenant", float64(p.statuses.writes.Load()-writes)/float64(len(p.tenants)-first))
 	return nil
@@ -73,17 +73,17 @@ func (p *platform) createAll(ctx context.Context, all []tenant) error {
 	work.SetLimit(tenantWriters)
 	for i := 0; i < len(all) && ctx.Err() == nil; i++ {
 		if i%500 == 0 {
-			p.doing(fmt.Sprintf("created %d of %d", i, len(all)))
+			p.reportActivity(fmt.Sprintf("created %d of %d", i, len(all)))
 		}
-		work.Go(func() error { return p.create(ctx, &all[i], &all[i].certificate) })
+		work.Go(func() error { return p.createTenant(ctx, &all[i], &all[i].certificate) })
 	}
 	return errors.Join(ctx.Err(), work.Wait())
 }
 
-// untilAllServed waits for new tenants, beginning with the newest, because the others are then likely to be served at
-// the first attempt.
-func (p *platform) untilAllServed(ctx context.Context, added []tenant) error {
-	deadline := time.Now().Add(p.plan.Patience)
+// awaitAllServed waits until all added tenants are served. It starts with the newest tenant, because the older tenants
+// are then likely to succeed on the first attempt.
+func (p *platform) awaitAllServed(ctx context.Context, added []tenant) error {
+	deadline := time.Now().Add(p.config.Patience)
 	if p.bystanders == nil {
 		address, err := p.address(ctx, p.proxy, load.HTTPSPort)
 		if err != nil {
@@ -94,9 +94,9 @@ func (p *platform) untilAllServed(ctx context.Context, added []tenant) error {
 	newest := slices.Clone(added)
 	slices.Reverse(newest)
 	var late atomic.Int64
-	err := askEach(newest, func(t tenant) error {
-		err := p.untilServed(ctx, t, outcome{}, anew(p.https, t), time.Until(deadline))
-		if errors.Is(err, errLate) {
+	err := forEachTenant(newest, func(t tenant) error {
+		err := p.awaitServed(ctx, t, outcome{}, newConnGetter(p.https, t), time.Until(deadline))
+		if errors.Is(err, errTimeout) {
 			late.Add(1)
 		}
 		return err
@@ -107,8 +107,8 @@ func (p *platform) untilAllServed(ctx context.Context, added []tenant) error {
 	return err
 }
 
-// askEach calls ask for every tenant, a few at a time, and returns the first error.
-func askEach(all []tenant, ask func(tenant) error) error {
+// forEachTenant calls ask for every tenant, a few at a time, and returns the first error.
+func forEachTenant(all []tenant, ask func(tenant) error) error {
 	var work errgroup.Group
 	work.SetLimit(4)
 	for _, t := range all {

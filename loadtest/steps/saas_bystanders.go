@@ -16,16 +16,17 @@ import (
 // openConnections is the number of tenants that keep a connection open throughout.
 const openConnections = 8
 
-// bystanders are the clients of tenants that never change. Their traffic is steady, so that its cost is part of the CPU
-// at rest: each second, four requests on open connections, and one on a new connection to a random tenant.
+// bystanders sends background traffic to the tenants that never change. The traffic is steady, so its cost is part of
+// the idle CPU usage. Each second, it sends four requests on open connections, and one request on a new connection to a
+// random tenant.
 type bystanders struct {
 	tenants atomic.Pointer[[]tenant]
 	cancel  context.CancelFunc
 	ended   chan struct{}
 }
 
-// includeBystanders makes the tenants at even positions bystanders, all of which must be served by now. The first call
-// starts their traffic.
+// includeBystanders directs the background traffic to the tenants at even indexes, all of which must already be served.
+// The first call starts the traffic.
 func (p *platform) includeBystanders(ctx context.Context) error {
 	var stable []tenant
 	for pair := range slices.Chunk(p.tenants, 2) {
@@ -50,28 +51,28 @@ func (p *platform) includeBystanders(ctx context.Context) error {
 	go func() {
 		defer close(b.ended)
 		defer closeAll(open)
-		p.visit(ctx, b, open)
+		p.runBystanderTraffic(ctx, b, open)
 	}()
 	return nil
 }
 
-func (p *platform) visit(ctx context.Context, b *bystanders, open []*probe.Conn) {
+func (p *platform) runBystanderTraffic(ctx context.Context, b *bystanders, open []*probe.Conn) {
 	random := rand.New(rand.NewPCG(p.bench.Seed, 2))
 	pace := time.NewTicker(time.Second / 4)
 	defer pace.Stop()
 	for n := 0; tick(ctx, pace); n++ {
 		all, i := *b.tenants.Load(), n%len(open)
-		open[i] = p.reuse(ctx, all[i], open[i])
+		open[i] = p.requestOnConn(ctx, all[i], open[i])
 		if n%4 == 0 {
 			t := all[random.IntN(len(all))]
-			p.ask(ctx, t, p.expected(t), anew(p.https, t))
+			p.probeTenant(ctx, t, p.expectedOutcome(t), newConnGetter(p.https, t))
 		}
 	}
 }
 
-// reuse sends a request on a tenant's connection, and returns the connection if it is still open. If c is nil, it opens
-// a new one.
-func (p *platform) reuse(ctx context.Context, t tenant, c *probe.Conn) *probe.Conn {
+// requestOnConn sends a request on a tenant's connection, which it opens first if c is nil. It returns the connection,
+// or nil if the connection was closed.
+func (p *platform) requestOnConn(ctx context.Context, t tenant, c *probe.Conn) *probe.Conn {
 	var r probe.Response
 	var err error
 	if c == nil {
@@ -84,10 +85,10 @@ func (p *platform) reuse(ctx context.Context, t tenant, c *probe.Conn) *probe.Co
 		return c
 	}
 	if c == nil || err == nil {
-		p.count(t, outcomeOf(r, err), p.expected(t))
+		p.countOutcome(t, outcomeOf(r, err), p.expectedOutcome(t))
 	}
 	if c != nil && (err != nil || r.Closing) {
-		p.closed.Add(1)
+		p.closedConns.Add(1)
 		p.bench.Event("%s: the connection of %s was closed", p.bench.Subject.Name, t.route.Host)
 		c.Close()
 		return nil

@@ -10,43 +10,45 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// change is a kind of change, with its metrics.
-type change struct {
-	title                  string
-	visible, cpu, proxyCPU string
-	// do makes one change. It returns the tenant, and the time from the last write until the change was served.
-	do func(context.Context) (tenant, time.Duration, error)
+// changeKind is a kind of configuration change, with the names of its metrics.
+type changeKind struct {
+	title                                    string
+	latencyMetric, cpuMetric, proxyCPUMetric string
+	// apply makes one change. It returns the changed tenant, and the time from the last write until the change was
+	// served.
+	apply func(context.Context) (tenant, time.Duration, error)
 }
 
-func (p *platform) addition() change {
-	return change{"one more tenant", "tenant-ready", "cpu-per-tenant", "proxy-cpu-per-tenant", p.add}
+func (p *platform) tenantAddition() changeKind {
+	return changeKind{"one more tenant", "tenant-ready", "cpu-per-tenant", "proxy-cpu-per-tenant", p.addTenant}
 }
 
-// add adds a tenant whose certificate is issued late: when the subject has done all it can without it.
-func (p *platform) add(ctx context.Context) (tenant, time.Duration, error) {
+// addTenant adds a tenant whose certificate arrives late. It creates the Secret only after the subject has finished
+// processing the tenant's other objects.
+func (p *platform) addTenant(ctx context.Context) (tenant, time.Duration, error) {
 	t, err := p.newTenant(len(p.tenants))
 	if err != nil {
 		return t, 0, err
 	}
-	if err := p.create(ctx, &t, nil); err != nil {
+	if err := p.createTenant(ctx, &t, nil); err != nil {
 		return t, 0, err
 	}
 	p.tenants = append(p.tenants, t)
-	noticed := p.settleOn(ctx, func() string { return p.statuses.unnoticed(t) })
-	if err := p.excuse(ctx, noticed); err != nil {
+	noticed := p.settleAfter(ctx, func() string { return p.statuses.describeMissing(t) })
+	if err := p.toleratePeerTimeout(ctx, noticed); err != nil {
 		return t, 0, err
 	}
 	if err := p.bench.Subject.Load.CreateCertificate(ctx, t.route.Namespace, t.certificate); err != nil {
 		return t, 0, err
 	}
 	written := time.Now()
-	err = p.untilServed(ctx, t, outcome{}, anew(p.https, t), p.plan.Patience)
+	err = p.awaitServed(ctx, t, outcome{}, newConnGetter(p.https, t), p.config.Patience)
 	return t, time.Since(written), err
 }
 
-func (p *platform) renewal() change {
-	return change{"renewing certificates", "renewal-visible", "cpu-per-renewal", "proxy-cpu-per-renewal",
-		p.update(false, func(ctx context.Context, t *tenant) (err error) {
+func (p *platform) certificateRenewal() changeKind {
+	return changeKind{"renewing certificates", "renewal-visible", "cpu-per-renewal", "proxy-cpu-per-renewal",
+		p.tenantUpdater(false, func(ctx context.Context, t *tenant) (err error) {
 			if t.certificate, err = p.issuer.Issue(t.route.Host); err != nil {
 				return err
 			}
@@ -54,32 +56,32 @@ func (p *platform) renewal() change {
 		})}
 }
 
-func (p *platform) routeChange() change {
-	return change{"changing routes", "change-visible", "cpu-per-change", "proxy-cpu-per-change",
-		p.update(true, func(ctx context.Context, t *tenant) error {
+func (p *platform) routeChange() changeKind {
+	return changeKind{"changing routes", "change-visible", "cpu-per-change", "proxy-cpu-per-change",
+		p.tenantUpdater(true, func(ctx context.Context, t *tenant) error {
 			t.generation++
 			t.route.Version = t.version()
 			return p.bench.Subject.Load.Change(ctx, t.route)
 		})}
 }
 
-func (p *platform) endpointChange() change {
-	return change{"changing endpoints", "endpoint-visible", "cpu-per-endpoint", "proxy-cpu-per-endpoint",
-		p.update(true, func(ctx context.Context, t *tenant) error {
+func (p *platform) endpointChange() changeKind {
+	return changeKind{"changing endpoints", "endpoint-visible", "cpu-per-endpoint", "proxy-cpu-per-endpoint",
+		p.tenantUpdater(true, func(ctx context.Context, t *tenant) error {
 			t.pod = (t.pod + 1) % len(p.pods)
 			return p.bench.Subject.Load.SetEndpoints(ctx, t.route.Namespace, t.route.Backend, p.endpoints(*t))
 		})}
 }
 
-// update returns a function that changes the next tenant with write. If the change applies to open connections, one
-// connection is used for all requests, which costs Envoy less.
-func (p *platform) update(open bool, write func(context.Context, *tenant) error,
+// tenantUpdater returns a function that changes the next tenant by calling write. Set reuseConn if the change takes
+// effect on open connections. All requests then use one connection, which costs Envoy less.
+func (p *platform) tenantUpdater(reuseConn bool, write func(context.Context, *tenant) error,
 ) func(context.Context) (tenant, time.Duration, error) {
 	return func(ctx context.Context) (tenant, time.Duration, error) {
-		t := &p.tenants[p.changed%(len(p.tenants)/2)*2+1]
-		p.changed++
-		before, get := p.expected(*t), anew(p.https, *t)
-		if open {
+		t := &p.tenants[p.changeCount%(len(p.tenants)/2)*2+1]
+		p.changeCount++
+		before, get := p.expectedOutcome(*t), newConnGetter(p.https, *t)
+		if reuseConn {
 			c, err := p.https.Open(ctx, t.route.Host)
 			if err != nil {
 				return *t, 0, fmt.Errorf("connecting to %s: %w", t.route.Host, err)
@@ -91,24 +93,25 @@ func (p *platform) update(open bool, write func(context.Context, *tenant) error,
 			return *t, 0, err
 		}
 		written := time.Now()
-		err := p.untilServed(ctx, *t, before, get, p.plan.Patience)
+		err := p.awaitServed(ctx, *t, before, get, p.config.Patience)
 		return *t, time.Since(written), err
 	}
 }
 
-// rounds measures a kind of change. A round has up to most changes, fewer if they are slow, and the subject settles
-// after each. Its CPU time is divided among them, so that it includes their share of garbage collection.
-func (p *platform) rounds(ctx context.Context, c change, rounds, most int) error {
-	p.doing(c.title)
+// measureRounds measures one kind of change for the given number of rounds. The parameter most limits the changes in a
+// round, and a round of slow changes has fewer. The subject settles after each change. A round's CPU time is divided
+// among its changes, so that each change includes its share of garbage collection.
+func (p *platform) measureRounds(ctx context.Context, c changeKind, rounds, most int) error {
+	p.reportActivity(c.title)
 	for range rounds {
 		n := 0
-		used, elapsed, err := p.round(ctx, func() error {
-			for began := time.Now(); n == 0 || n < most && fits(time.Since(began), n, p.plan.Round); n++ {
-				t, took, err := c.do(ctx)
+		used, elapsed, err := p.measureRound(ctx, func() error {
+			for began := time.Now(); n == 0 || n < most && nextChangeFits(time.Since(began), n, p.config.Round); n++ {
+				t, took, err := c.apply(ctx)
 				if err != nil {
 					return err
 				}
-				p.record(c.visible, took.Seconds())
+				p.record(c.latencyMetric, took.Seconds())
 				if err := p.settle(ctx, t); err != nil {
 					return err
 				}
@@ -118,20 +121,23 @@ func (p *platform) rounds(ctx context.Context, c change, rounds, most int) error
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.title, err)
 		}
-		for role, metric := range map[study.Role]string{study.ControlPlane: c.cpu, study.Proxy: c.proxyCPU} {
-			p.record(metric, max(0, used[role].CPU.Seconds()-p.rest[role]*elapsed.Seconds())/float64(n))
+		for role, metric := range map[study.Role]string{study.ControlPlane: c.cpuMetric, study.Proxy: c.proxyCPUMetric} {
+			p.record(metric, max(0, used[role].CPU.Seconds()-p.idleCores[role]*elapsed.Seconds())/float64(n))
 		}
 	}
 	return nil
 }
 
-// fits reports whether another change is likely to end within a round, after n changes took elapsed.
-func fits(elapsed time.Duration, n int, round time.Duration) bool {
+// nextChangeFits reports whether one more change is likely to finish within the round, given that n changes took the
+// time elapsed.
+func nextChangeFits(elapsed time.Duration, n int, round time.Duration) bool {
 	return elapsed+elapsed/time.Duration(n) < round
 }
 
-// round calls do, waits until the next multiple of the length of a round, and returns what each role has used.
-func (p *platform) round(ctx context.Context, do func() error) (map[study.Role]study.Usage, time.Duration, error) {
+// measureRound calls do, and then waits until the elapsed time is a multiple of the round length. It returns the
+// resource usage of each role, and the elapsed time.
+func (p *platform) measureRound(ctx context.Context,
+	do func() error) (map[study.Role]study.Usage, time.Duration, error) {
 	m, err := newMeter(ctx, p.bench)
 	if err != nil {
 		return nil, 0, err
@@ -139,7 +145,7 @@ func (p *platform) round(ctx context.Context, do func() error) (map[study.Role]s
 	if err := do(); err != nil {
 		return nil, 0, err
 	}
-	if !sleep(ctx, p.plan.Round-time.Since(m.at)%p.plan.Round) {
+	if !sleep(ctx, p.config.Round-time.Since(m.at)%p.config.Round) {
 		return nil, 0, ctx.Err()
 	}
 	used, elapsed, err := m.read(ctx)
@@ -151,21 +157,21 @@ func (p *platform) round(ctx context.Context, do func() error) (map[study.Role]s
 	return used, elapsed, err
 }
 
-// measureRest measures the CPU at rest. Later rounds subtract the quietest of at least two rounds, so that leftovers of
-// the burst cannot make changes seem cheap.
-func (p *platform) measureRest(ctx context.Context) error {
-	p.doing("at rest")
-	p.rest = map[study.Role]float64{}
-	for i := range max(2, p.plan.Rounds) {
-		used, elapsed, err := p.round(ctx, func() error { return nil })
+// measureIdleCPU measures the CPU usage while nothing changes. It keeps the lowest value of at least two rounds as the
+// baseline that later rounds subtract, so that leftover work from the burst cannot make changes seem cheap.
+func (p *platform) measureIdleCPU(ctx context.Context) error {
+	p.reportActivity("at rest")
+	p.idleCores = map[study.Role]float64{}
+	for i := range max(2, p.config.Rounds) {
+		used, elapsed, err := p.measureRound(ctx, func() error { return nil })
 		if err != nil {
 			return err
 		}
 		for role, metric := range map[study.Role]string{study.ControlPlane: "cpu", study.Proxy: "proxy-cpu"} {
 			cores := used[role].CPU.Seconds() / elapsed.Seconds()
 			p.record(metric, cores)
-			if i == 0 || cores < p.rest[role] {
-				p.rest[role] = cores
+			if i == 0 || cores < p.idleCores[role] {
+				p.idleCores[role] = cores
 			}
 		}
 	}

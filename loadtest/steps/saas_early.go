@@ -9,30 +9,32 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// addEarly adds single tenants soon after a burst, whether or not the subject has settled: four rounds after the last
-// tenant of the burst has answered, and then each half a round after the one before has answered. Their figures include
-// whatever work is left of the burst, and the statuses that are written meanwhile show how much that is.
-func (p *platform) addEarly(ctx context.Context) error {
-	if p.plan.Early > 0 {
-		p.doing("one more tenant, soon after")
-		sleep(ctx, 4*p.plan.Round)
+// addTenantsAfterBurst adds single tenants soon after a burst, whether or not the subject has settled. It adds the
+// first tenant four rounds after the burst is fully served, and each further tenant half a round after the previous
+// tenant is served. The measurements include any work left over from the burst. The number of status writes shows how
+// much work that is.
+func (p *platform) addTenantsAfterBurst(ctx context.Context) error {
+	if p.config.Early > 0 {
+		p.reportActivity("one more tenant, soon after")
+		sleep(ctx, 4*p.config.Round)
 	}
-	return p.addSingly(ctx, "early")
+	return p.addTenantsOneByOne(ctx, "early")
 }
 
-// addRested adds as many tenants in the same way once the subject has settled, for comparison.
-func (p *platform) addRested(ctx context.Context) error {
-	p.doing("one more tenant, at rest")
+// addTenantsWhenIdle is like addTenantsAfterBurst, but runs after the subject has settled, for comparison.
+func (p *platform) addTenantsWhenIdle(ctx context.Context) error {
+	p.reportActivity("one more tenant, at rest")
 	first := len(p.tenants)
-	if err := p.addSingly(ctx, "rested"); err != nil {
+	if err := p.addTenantsOneByOne(ctx, "rested"); err != nil {
 		return err
 	}
 	return p.settle(ctx, p.tenants[first:]...)
 }
 
-// addSingly adds tenants that bring their certificates, one by one. when is a part of the names of the metrics.
-func (p *platform) addSingly(ctx context.Context, when string) error {
-	for range p.plan.Early {
+// addTenantsOneByOne adds tenants one at a time, each together with its certificate. The parameter when becomes part of
+// the metric names.
+func (p *platform) addTenantsOneByOne(ctx context.Context, when string) error {
+	for range p.config.Early {
 		t, err := p.newTenant(len(p.tenants))
 		if err != nil {
 			return err
@@ -42,16 +44,16 @@ func (p *platform) addSingly(ctx context.Context, when string) error {
 			return err
 		}
 		writes := p.statuses.writes.Load()
-		if err := p.create(ctx, &t, &t.certificate); err != nil {
+		if err := p.createTenant(ctx, &t, &t.certificate); err != nil {
 			return err
 		}
 		written := time.Now()
 		p.tenants = append(p.tenants, t)
-		if err := p.untilServed(ctx, t, outcome{}, anew(p.https, t), p.plan.Patience); err != nil {
+		if err := p.awaitServed(ctx, t, outcome{}, newConnGetter(p.https, t), p.config.Patience); err != nil {
 			return err
 		}
 		p.record(when+"-tenant-ready", time.Since(written).Seconds())
-		sleep(ctx, p.plan.Round/2)
+		sleep(ctx, p.config.Round/2)
 		used, _, err := m.read(ctx)
 		if err != nil {
 			return err

@@ -14,26 +14,26 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/load"
 )
 
-// faults kills each of Fleetgate's replicas in turn, and then starts another Envoy.
-func (p *platform) faults(ctx context.Context) error {
-	replicas, err := podsLike(ctx, p.bench, p.bench.Subject.Local.ControlPlane)
+// injectFaults kills each of Fleetgate's replicas in turn, and then starts another Envoy.
+func (p *platform) injectFaults(ctx context.Context) error {
+	replicas, err := matchingPods(ctx, p.bench, p.bench.Subject.Local.ControlPlane)
 	if err != nil {
 		return err
 	}
 	for _, replica := range replicas {
-		if err := p.kill(ctx, replica); err != nil {
+		if err := p.killReplica(ctx, replica); err != nil {
 			return fmt.Errorf("after killing %s: %w", replica.Name, err)
 		}
 	}
-	if err := p.startProxy(ctx); err != nil {
+	if err := p.startSecondProxy(ctx); err != nil {
 		return fmt.Errorf("starting another Envoy: %w", err)
 	}
 	return nil
 }
 
-// kill kills a replica, measures the time until a changed route is served, and waits until the replica is back.
-func (p *platform) kill(ctx context.Context, replica corev1.Pod) error {
-	p.doing("killing " + replica.Name)
+// killReplica kills a replica, measures the time until a changed route is served, and waits until the replica is back.
+func (p *platform) killReplica(ctx context.Context, replica corev1.Pod) error {
+	p.reportActivity("killing " + replica.Name)
 	if err := p.readPeaks(ctx); err != nil {
 		return err
 	}
@@ -42,14 +42,14 @@ func (p *platform) kill(ctx context.Context, replica corev1.Pod) error {
 	if err := l.Rig.SignalContainers(ctx, l.Cluster.Name, name, "KILL"); err != nil {
 		return err
 	}
-	t, _, err := p.routeChange().do(ctx)
+	t, _, err := p.routeChange().apply(ctx)
 	if err != nil {
 		return err
 	}
 	p.record("recovery", time.Since(killed).Seconds())
-	err = poll(ctx, p.plan.Patience, leisurely, func() (string, error) {
-		now, err := podsLike(ctx, p.bench, name)
-		if len(now) == 1 && restarts(now[0]) > restarts(replica) && isReady(now[0]) {
+	err = poll(ctx, p.config.Patience, slowInterval, func() (string, error) {
+		now, err := matchingPods(ctx, p.bench, name)
+		if len(now) == 1 && restartCount(now[0]) > restartCount(replica) && isReady(now[0]) {
 			return "", err
 		}
 		return "it is not ready again", err
@@ -60,24 +60,24 @@ func (p *platform) kill(ctx context.Context, replica corev1.Pod) error {
 	return p.settle(ctx, t)
 }
 
-func restarts(pod corev1.Pod) (n int32) {
+func restartCount(pod corev1.Pod) (n int32) {
 	for _, c := range pod.Status.ContainerStatuses {
 		n += c.RestartCount
 	}
 	return n
 }
 
-// startProxy starts a second Envoy. As soon as that reports that it is ready, each tenant gets one request, in random
-// order, and all of them must be served.
-func (p *platform) startProxy(ctx context.Context) error {
-	p.doing("starting another Envoy")
+// startSecondProxy starts a second Envoy. As soon as that Envoy reports ready, it gets one request for each tenant, in
+// random order, and must serve them all.
+func (p *platform) startSecondProxy(ctx context.Context) error {
+	p.reportActivity("starting another Envoy")
 	gateway, began := p.bench.Subject.Load.Target.Gateway, time.Now()
 	_, err := kubectl(p.bench).Ask(ctx, "-n", gateway.Namespace, "patch", "envoyfleet", gateway.Name, "--type=merge",
 		`--patch={"spec":{"replicas":2}}`)
 	if err != nil {
 		return err
 	}
-	proxy, err := p.otherProxy(ctx)
+	proxy, err := p.awaitSecondProxy(ctx)
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (p *platform) startProxy(ctx context.Context) error {
 	}
 	random := rand.New(rand.NewPCG(p.bench.Seed, 3))
 	random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
-	err = poll(ctx, p.plan.Patience, func(time.Duration) time.Duration { return 20 * time.Millisecond },
+	err = poll(ctx, p.config.Patience, func(time.Duration) time.Duration { return 20 * time.Millisecond },
 		func() (string, error) {
 			if _, err := p.fetch(ctx, "tcp", healthAddress(proxy), "/ready"); err != nil {
 				return err.Error(), nil
@@ -98,18 +98,18 @@ func (p *platform) startProxy(ctx context.Context) error {
 		return err
 	}
 	p.record("proxy-start", time.Since(began).Seconds())
-	p.doing("asking the new Envoy for all")
-	return askEach(order, func(t tenant) error {
-		p.ask(ctx, t, p.expected(t), anew(client, t))
+	p.reportActivity("asking the new Envoy for all")
+	return forEachTenant(order, func(t tenant) error {
+		p.probeTenant(ctx, t, p.expectedOutcome(t), newConnGetter(client, t))
 		return ctx.Err()
 	})
 }
 
-// otherProxy waits until the pod of a second Envoy has an address.
-func (p *platform) otherProxy(ctx context.Context) (other corev1.Pod, err error) {
-	err = poll(ctx, p.plan.Patience, func(time.Duration) time.Duration { return 50 * time.Millisecond },
+// awaitSecondProxy waits until the pod of a second Envoy has an address.
+func (p *platform) awaitSecondProxy(ctx context.Context) (other corev1.Pod, err error) {
+	err = poll(ctx, p.config.Patience, func(time.Duration) time.Duration { return 50 * time.Millisecond },
 		func() (string, error) {
-			all, err := podsLike(ctx, p.bench, p.bench.Subject.Local.Proxies)
+			all, err := matchingPods(ctx, p.bench, p.bench.Subject.Local.Proxies)
 			for _, other = range all {
 				if other.UID != p.proxy.UID && other.Status.PodIP != "" {
 					return "", nil

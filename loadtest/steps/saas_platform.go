@@ -22,53 +22,56 @@ import (
 //go:embed saas.yaml
 var saasManifest string
 
-// echoPort is the port of the manifest's pods.
+// echoPort is the port of the backend pods in saasManifest.
 const echoPort = 3000
 
-// platform is a Gateway with tenants: the state of the step saas for one subject.
+// platform is the state of the saas step for one subject: a Gateway and its tenants.
 type platform struct {
-	bench *study.Bench
-	plan  *saas
-	size  map[string]int
+	bench  *study.Bench
+	config *saas
+	size   map[string]int
 
 	issuer   *load.Issuer
 	pods     []corev1.Pod // the backends
-	statuses *statuses
-	// tenants at even positions never change, and are the bystanders. Those at odd positions change in turn.
-	tenants []tenant
-	changed int // number of changes so far
+	statuses *statusWatcher
+	// tenants holds all tenants. The tenants at even indexes never change, and get the bystander traffic. The tenants
+	// at odd indexes are changed round-robin.
+	tenants     []tenant
+	changeCount int // number of changes so far
 
 	proxy      corev1.Pod
-	https      probe.TLS   // reaches proxy
+	https      probe.TLS   // connects to the proxy pod
 	bystanders *bystanders // nil until the first tenants are served
 
-	rest  map[study.Role]float64 // cores
-	peaks map[study.Role]int64
+	idleCores  map[study.Role]float64 // the CPU usage of each role while idle
+	peakMemory map[study.Role]int64
 
-	answers                          tally
-	closed, early, unserved, unready atomic.Int64
-	failure                          error // wrong responses and closed connections that were recorded
+	answers                                                 tally
+	closedConns, earlyErrors, unservedTenants, proxyUnready atomic.Int64
+
+	// failure describes the wrong responses and closed connections that have been recorded so far.
+	failure error
 }
 
 // newPlatform prepares the cluster for tenants. Its watches run until ctx is cancelled.
 func newPlatform(ctx context.Context, b *study.Bench, plan *saas) (*platform, error) {
-	p := &platform{bench: b, plan: plan, peaks: map[study.Role]int64{}}
+	p := &platform{bench: b, config: plan, peakMemory: map[study.Role]int64{}}
 	gateway := b.Subject.Load.Target.Gateway
 	names := strings.NewReplacer("GATEWAY_NAMESPACE", gateway.Namespace, "GATEWAY_NAME", gateway.Name)
 	if err := kubectl(b).Apply(ctx, names.Replace(saasManifest)); err != nil {
 		return nil, err
 	}
 	var err error
-	if p.pods, err = readyPods(ctx, b, metav1.NamespaceDefault+"/tenants-*", 3); err != nil {
+	if p.pods, err = awaitReadyPods(ctx, b, metav1.NamespaceDefault+"/tenants-*", 3); err != nil {
 		return nil, err
 	}
-	proxies, err := readyPods(ctx, b, b.Subject.Local.Proxies, 1)
+	proxies, err := awaitReadyPods(ctx, b, b.Subject.Local.Proxies, 1)
 	if err != nil {
 		return nil, err
 	}
 	p.proxy = proxies[0]
 	p.countUnready(ctx)
-	p.statuses = followStatuses(ctx, b.Subject.Load)
+	p.statuses = watchStatuses(ctx, b.Subject.Load)
 	if p.issuer, err = load.NewIssuer(); err != nil {
 		return nil, err
 	}
@@ -80,17 +83,19 @@ func newPlatform(ctx context.Context, b *study.Bench, plan *saas) (*platform, er
 
 func (p *platform) record(metric string, value float64) { p.bench.Record(metric, p.size, value) }
 
-func (p *platform) doing(what string) { p.bench.Doing("%d tenants, %s", p.size["tenants"], what) }
+func (p *platform) reportActivity(what string) {
+	p.bench.Doing("%d tenants, %s", p.size["tenants"], what)
+}
 
-// recordCounts records what went wrong since the last call.
+// recordCounts records the error counters as metrics, and resets them.
 func (p *platform) recordCounts() {
 	wrong, last := p.answers.mistakes()
 	p.answers.record(p.bench, p.size)
-	closed := p.closed.Swap(0)
+	closed := p.closedConns.Swap(0)
 	p.record("closed-connections", float64(closed))
-	p.record("early-errors", float64(p.early.Swap(0)))
-	p.record("unserved", float64(p.unserved.Swap(0)))
-	p.record("proxy-unready", float64(p.unready.Swap(0)))
+	p.record("early-errors", float64(p.earlyErrors.Swap(0)))
+	p.record("unserved", float64(p.unservedTenants.Swap(0)))
+	p.record("proxy-unready", float64(p.proxyUnready.Swap(0)))
 	if wrong > 0 {
 		p.failure = errors.Join(p.failure, fmt.Errorf("%d wrong responses, such as %s", wrong, last))
 	}
@@ -99,7 +104,8 @@ func (p *platform) recordCounts() {
 	}
 }
 
-// finish ends the traffic. It returns an error if Fleetgate has failed any tenant.
+// finish stops the traffic. If the subject is Fleetgate, it returns an error for any wrong response or closed
+// connection.
 func (p *platform) finish() error {
 	p.bystanders.stop()
 	p.recordCounts()
@@ -109,11 +115,11 @@ func (p *platform) finish() error {
 	return p.failure
 }
 
-// errLate means that the subject did not do something in time.
-var errLate = errors.New("not in time")
+// errTimeout means that the subject did not reach an expected state in time.
+var errTimeout = errors.New("not in time")
 
-// poll calls check until it reports that something has happened. It waits between calls for the time that pause
-// returns for the time so far. After limit, it returns errLate with the last state that check has described.
+// poll calls check until it returns an error or an empty description of what is missing. Between calls, it sleeps for
+// pause(elapsed). After limit, it returns errTimeout with the last description.
 func poll(ctx context.Context, limit time.Duration, pause func(time.Duration) time.Duration,
 	check func() (missing string, err error)) error {
 	for began := time.Now(); ; {
@@ -124,14 +130,15 @@ func poll(ctx context.Context, limit time.Duration, pause func(time.Duration) ti
 		case err != nil || missing == "":
 			return err
 		case time.Since(began) > limit:
-			return fmt.Errorf("%w: after %v, %s", errLate, time.Since(began).Round(time.Second), missing)
+			return fmt.Errorf("%w: after %v, %s", errTimeout, time.Since(began).Round(time.Second), missing)
 		}
 		sleep(ctx, pause(time.Since(began)))
 	}
 }
 
-// closely is a pause for poll that resolves short times to 5 ms and long ones to 2 %, with few requests.
-func closely(elapsed time.Duration) time.Duration { return max(4*time.Millisecond, elapsed/50) }
+// fastInterval is a pause function for poll. It measures short times to within 5 ms and long times to within 2%, with
+// few requests.
+func fastInterval(elapsed time.Duration) time.Duration { return max(4*time.Millisecond, elapsed/50) }
 
-// leisurely is a pause for poll where the time is not measured, or is long.
-func leisurely(time.Duration) time.Duration { return 200 * time.Millisecond }
+// slowInterval is a pause function for poll, for waits that are long or are not measured.
+func slowInterval(time.Duration) time.Duration { return 200 * time.Millisecond }

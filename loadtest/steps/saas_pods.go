@@ -25,8 +25,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// podsLike returns the pods that match NAMESPACE/POD, with * for any part of POD.
-func podsLike(ctx context.Context, b *study.Bench, pattern string) ([]corev1.Pod, error) {
+// matchingPods returns the pods that match a pattern of the form NAMESPACE/POD. POD may contain * wildcards.
+func matchingPods(ctx context.Context, b *study.Bench, pattern string) ([]corev1.Pod, error) {
 	namespace, name, _ := strings.Cut(pattern, "/")
 	all, err := b.Subject.Load.Core.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -44,10 +44,10 @@ func isReady(pod corev1.Pod) bool {
 	})
 }
 
-// readyPods waits until exactly n pods match a pattern and all are ready, and returns them.
-func readyPods(ctx context.Context, b *study.Bench, pattern string, n int) (pods []corev1.Pod, err error) {
-	err = poll(ctx, 3*stepTimeout, leisurely, func() (missing string, err error) {
-		pods, err = podsLike(ctx, b, pattern)
+// awaitReadyPods waits until exactly n pods match a pattern and all are ready, and returns them.
+func awaitReadyPods(ctx context.Context, b *study.Bench, pattern string, n int) (pods []corev1.Pod, err error) {
+	err = poll(ctx, 3*stepTimeout, slowInterval, func() (missing string, err error) {
+		pods, err = matchingPods(ctx, b, pattern)
 		if len(pods) != n || slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return !isReady(pod) }) {
 			missing = fmt.Sprintf("there are %d pods %s instead of %d ready ones", len(pods), pattern, n)
 		}
@@ -56,27 +56,28 @@ func readyPods(ctx context.Context, b *study.Bench, pattern string, n int) (pods
 	return pods, err
 }
 
-// countUnready counts how often the proxy's pod stops being ready. Requests go to the pod, so they do not show that a
-// load balancer would have sent it none.
+// countUnready counts how often the proxy's pod becomes unready. The study sends requests directly to the pod, so they
+// would not reveal that a load balancer would have stopped routing to it.
 func (p *platform) countUnready(ctx context.Context) {
 	source := cache.NewListWatchFromClient(p.bench.Subject.Load.Core.CoreV1().RESTClient(), "pods", p.proxy.Namespace,
 		fields.OneTermEqualSelector("metadata.name", p.proxy.Name))
-	follow(ctx, source, &corev1.Pod{}, func(before, after any) {
+	startInformer(ctx, source, &corev1.Pod{}, func(before, after any) {
 		if isReady(*before.(*corev1.Pod)) && !isReady(*after.(*corev1.Pod)) {
-			p.unready.Add(1)
+			p.proxyUnready.Add(1)
 			p.bench.Event("%s: the Envoy's pod is not ready", p.bench.Subject.Name)
 		}
 	})
 }
 
 func (p *platform) address(ctx context.Context, proxy corev1.Pod, port int32) (string, error) {
-	return podAddress(ctx, p.bench, proxy, port, p.plan.Patience)
+	return podAddress(ctx, p.bench, proxy, port, p.config.Patience)
 }
 
-// podAddress waits until the Gateway's Service has a port, and returns where the pod of a proxy serves it.
+// podAddress waits until the Gateway's Service has the given port, and returns the address at which a proxy's pod
+// serves that port.
 func podAddress(ctx context.Context, b *study.Bench, proxy corev1.Pod, port int32,
 	limit time.Duration) (address string, err error) {
-	err = poll(ctx, limit, leisurely, func() (string, error) {
+	err = poll(ctx, limit, slowInterval, func() (string, error) {
 		services, err := b.Subject.Load.Core.CoreV1().Services(proxy.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return "", err
@@ -93,8 +94,9 @@ func podAddress(ctx context.Context, b *study.Bench, proxy corev1.Pod, port int3
 	return address, err
 }
 
-// listenerUpdates returns how often Fleetgate's Envoy has added or replaced a Listener, and 0 for a peer. It asks the
-// admin socket for just these counters, because writing all statistics would change what is measured.
+// listenerUpdates returns how often Fleetgate's Envoy has added or replaced a Listener, or 0 for another control plane.
+// It requests only these two counters from the admin socket, because dumping all statistics would distort the
+// measurements.
 func (p *platform) listenerUpdates(ctx context.Context) (int, error) {
 	if p.bench.Subject.Peer {
 		return 0, nil
@@ -119,9 +121,9 @@ func (p *platform) listenerUpdates(ctx context.Context) (int, error) {
 	return added + modified, nil
 }
 
-// fetch returns the body of a page in the cluster, or an error unless its status is 200.
+// fetch gets a URL path from a server in the cluster, and returns the body. Any status other than 200 is an error.
 func (p *platform) fetch(ctx context.Context, network, address, page string) (string, error) {
-	client := http.Client{Timeout: p.plan.Patience, Transport: &http.Transport{DisableKeepAlives: true,
+	client := http.Client{Timeout: p.config.Patience, Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return p.bench.Subject.Dial(ctx, network, address)
 		}}}

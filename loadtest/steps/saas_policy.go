@@ -28,17 +28,17 @@ func (p *platform) changePolicies(ctx context.Context) (err error) {
 		_, again := p.setAdmitted(ctx, guards, t, true)
 		err = errors.Join(err, again)
 	}()
-	if _, _, err := toggle(ctx); err != nil { // this creates the policy, which is not what is measured
+	if _, _, err := toggle(ctx); err != nil { // The first toggle creates the policy, and is not measured.
 		return err
 	}
 	if err := p.settle(ctx, t); err != nil {
 		return err
 	}
-	c := change{"changing a policy", "policy-enforced", "cpu-per-policy", "proxy-cpu-per-policy", toggle}
-	return p.rounds(ctx, c, p.plan.Rounds, p.plan.Changes)
+	c := changeKind{"changing a policy", "policy-enforced", "cpu-per-policy", "proxy-cpu-per-policy", toggle}
+	return p.measureRounds(ctx, c, p.config.Rounds, p.config.Changes)
 }
 
-// setAdmitted changes the list of a tenant, and returns the time from that write until a response follows it.
+// setAdmitted changes a tenant's address allow list, and returns the time from that write until a response reflects it.
 func (p *platform) setAdmitted(ctx context.Context, guards *load.Guards, t tenant, admit bool) (time.Duration, error) {
 	c, err := p.https.Open(ctx, t.route.Host)
 	if err != nil {
@@ -49,10 +49,10 @@ func (p *platform) setAdmitted(ctx context.Context, guards *load.Guards, t tenan
 		return 0, err
 	}
 	written, get := time.Now(), getter(c.Get)
-	err = poll(ctx, p.plan.Patience, closely, func() (string, error) {
+	err = poll(ctx, p.config.Patience, fastInterval, func() (string, error) {
 		got := outcomeOf(get(ctx))
-		if got.failure != "" { // a peer may close the connection for a new policy
-			get = anew(p.https, t)
+		if got.failure != "" { // Another control plane may close the connection when the policy changes.
+			get = newConnGetter(p.https, t)
 		}
 		if admit && isAdmitted(got.code) || !admit && isRefused(got.code) {
 			return "", nil

@@ -12,9 +12,9 @@ import (
 
 // settle waits until the statuses of tenants are up to date, and the subject is quiet.
 func (p *platform) settle(ctx context.Context, tenants ...tenant) error {
-	return p.settleOn(ctx, func() string {
+	return p.settleAfter(ctx, func() string {
 		for ; len(tenants) > 0; tenants = tenants[1:] {
-			if missing := p.statuses.outdated(tenants[0]); missing != "" {
+			if missing := p.statuses.describeOutdated(tenants[0]); missing != "" {
 				return missing
 			}
 		}
@@ -22,21 +22,23 @@ func (p *platform) settle(ctx context.Context, tenants ...tenant) error {
 	})
 }
 
-// settleOn waits until missing returns "", and the subject is quiet.
-func (p *platform) settleOn(ctx context.Context, missing func() string) error {
-	if err := poll(ctx, p.plan.Patience, closely, func() (string, error) { return missing(), nil }); err != nil {
+// settleAfter waits until missing returns "", and then until the subject is quiet.
+func (p *platform) settleAfter(ctx context.Context, missing func() string) error {
+	if err := poll(ctx, p.config.Patience, fastInterval, func() (string, error) { return missing(), nil }); err != nil {
 		return err
 	}
-	return untilQuiet(ctx, p.bench, p.plan.Patience, p.statuses.writes.Load)
+	return untilQuiet(ctx, p.bench, p.config.Patience, p.statuses.writes.Load)
 }
 
-// A subject is quiet if its control plane and its proxies together use at most quietCores during one quietTime.
+// A subject is quiet if its control plane and proxies together use at most quietCores of CPU over a period of
+// quietTime.
 const (
 	quietCores = 0.15
 	quietTime  = 200 * time.Millisecond
 )
 
-// untilQuiet waits until a local subject is quiet, and the number that writes returns stays the same meanwhile.
+// untilQuiet waits until a local subject is quiet, and the counter that writes returns does not change in the same
+// period.
 func untilQuiet(ctx context.Context, b *study.Bench, limit time.Duration, writes func() int64) error {
 	m, err := newMeter(ctx, b)
 	if err != nil {

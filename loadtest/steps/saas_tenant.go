@@ -19,12 +19,12 @@ import (
 type tenant struct {
 	number      int
 	route       load.Route
-	generation  int64 // of the route
+	generation  int64 // the generation of the route
 	certificate load.Certificate
 	pod         int // index of its backend in platform.pods
 }
 
-// version returns the header that the tenant's route sets, which no other route has.
+// version returns the response header value that the tenant's route sets. No other route has the same value.
 func (t tenant) version() string { return fmt.Sprintf("%d-%d", t.number, t.generation) }
 
 // newTenant returns a tenant that does not exist yet.
@@ -35,8 +35,8 @@ func (p *platform) newTenant(number int) (t tenant, err error) {
 	return t, err
 }
 
-// create creates the objects of a tenant, without its Secret if c is nil.
-func (p *platform) create(ctx context.Context, t *tenant, c *load.Certificate) (err error) {
+// createTenant creates the objects of a tenant, without its Secret if c is nil.
+func (p *platform) createTenant(ctx context.Context, t *tenant, c *load.Certificate) (err error) {
 	t.route, err = p.bench.Subject.Load.CreateTenant(ctx, t.route.Host, t.version(), p.endpoints(*t), c)
 	return err
 }
@@ -45,25 +45,25 @@ func (p *platform) endpoints(t tenant) load.Endpoints {
 	return load.Endpoints{Port: echoPort, Addresses: []string{p.pods[t.pod].Status.PodIP}}
 }
 
-// outcome is what a client sees of a tenant.
+// outcome is the result of a request to a tenant, as the client sees it.
 type outcome struct {
 	code                 int
 	serial, version, pod string
 	failure              string // why there was no response
-	forged               bool   // the certificate was not valid for the hostname
+	invalidCert          bool   // the certificate was not valid for the hostname
 }
 
-func (p *platform) expected(t tenant) outcome {
+func (p *platform) expectedOutcome(t tenant) outcome {
 	return outcome{code: http.StatusOK, serial: t.certificate.Serial, version: t.version(), pod: p.pods[t.pod].Name}
 }
 
 func outcomeOf(r probe.Response, err error) outcome {
 	if err != nil {
 		var invalid *tls.CertificateVerificationError
-		return outcome{failure: err.Error(), forged: errors.As(err, &invalid)}
+		return outcome{failure: err.Error(), invalidCert: errors.As(err, &invalid)}
 	}
 	var echo struct{ Pod string }
-	_ = json.Unmarshal(r.Body, &echo) // any other body names no pod, which is wrong too
+	_ = json.Unmarshal(r.Body, &echo) // Any other body leaves Pod empty, which also counts as wrong.
 	return outcome{code: r.Code, serial: r.Serial, version: r.Headers.Get(load.VersionHeader), pod: echo.Pod}
 }
 
@@ -78,42 +78,44 @@ func (o outcome) String() string {
 type verdict int
 
 const (
-	served  verdict = iota // the desired state
-	pending                // the state before the change
-	early                  // an error response of a new tenant, part of whose configuration is missing
-	wrong
+	verdictServed     verdict = iota // the desired state
+	verdictPending                   // the state before the change
+	verdictEarlyError                // an error response for a new tenant whose configuration is still incomplete
+	verdictWrong
 )
 
-// judge classifies what a client got while a tenant changes from before to want. For a new tenant, before is zero.
-func judge(got, before, want outcome) verdict {
+// classifyOutcome classifies the outcome of a request sent while a tenant changes from before to want. For a new
+// tenant, before is the zero value.
+func classifyOutcome(got, before, want outcome) verdict {
 	isNew := before == outcome{}
 	switch {
 	case got == want:
-		return served
-	case got == before, isNew && got.failure != "" && !got.forged:
-		return pending
+		return verdictServed
+	case got == before, isNew && got.failure != "" && !got.invalidCert:
+		return verdictPending
 	case isNew && got.code >= http.StatusBadRequest && got.serial == want.serial:
-		return early
+		return verdictEarlyError
 	default:
-		return wrong
+		return verdictWrong
 	}
 }
 
-// count counts an outcome. It returns "" if the tenant is served as desired, and otherwise a description.
-func (p *platform) count(t tenant, got, before outcome) string {
-	want := p.expected(t)
-	v := judge(got, before, want)
-	if v == served {
+// countOutcome adds an outcome to the counters. It returns "" if the tenant is served as desired, and a description of
+// the difference otherwise.
+func (p *platform) countOutcome(t tenant, got, before outcome) string {
+	want := p.expectedOutcome(t)
+	v := classifyOutcome(got, before, want)
+	if v == verdictServed {
 		p.answers.add(1, 0, "")
 		return ""
 	}
 	text := fmt.Sprintf("%s: %v instead of %v", t.route.Host, got, want)
-	if v == wrong {
+	if v == verdictWrong {
 		p.answers.add(1, 1, text)
 		return text
 	}
-	if v == early {
-		p.early.Add(1)
+	if v == verdictEarlyError {
+		p.earlyErrors.Add(1)
 	}
 	p.answers.add(1, 0, "")
 	return text
@@ -122,25 +124,26 @@ func (p *platform) count(t tenant, got, before outcome) string {
 // getter sends one request to a tenant.
 type getter func(context.Context) (probe.Response, error)
 
-// anew returns a getter that opens a connection for each request.
-func anew(client probe.TLS, t tenant) getter {
+// newConnGetter returns a getter that opens a connection for each request.
+func newConnGetter(client probe.TLS, t tenant) getter {
 	return func(ctx context.Context) (probe.Response, error) { return client.Get(ctx, t.route.Host) }
 }
 
-// ask sends one request to a tenant, and counts the outcome unless ctx was cancelled. It returns what count returns.
-func (p *platform) ask(ctx context.Context, t tenant, before outcome, get getter) string {
+// probeTenant sends one request to a tenant, and counts the outcome unless ctx was cancelled. It returns the result of
+// countOutcome.
+func (p *platform) probeTenant(ctx context.Context, t tenant, before outcome, get getter) string {
 	got := outcomeOf(get(ctx))
 	if ctx.Err() != nil {
 		return "the request was cancelled"
 	}
-	return p.count(t, got, before)
+	return p.countOutcome(t, got, before)
 }
 
-// untilServed sends requests to a tenant until it is served as desired.
-func (p *platform) untilServed(ctx context.Context, t tenant, before outcome, get getter, limit time.Duration) error {
-	err := poll(ctx, limit, closely, func() (string, error) { return p.ask(ctx, t, before, get), nil })
-	if errors.Is(err, errLate) {
-		p.unserved.Add(1)
+// awaitServed sends requests to a tenant until it is served as desired.
+func (p *platform) awaitServed(ctx context.Context, t tenant, before outcome, get getter, limit time.Duration) error {
+	err := poll(ctx, limit, fastInterval, func() (string, error) { return p.probeTenant(ctx, t, before, get), nil })
+	if errors.Is(err, errTimeout) {
+		p.unservedTenants.Add(1)
 	}
 	return err
 }

@@ -123,11 +123,11 @@ func TestEachWrongResponseToATenantFailsTheRun(t *testing.T) {
 	} {
 		for isNew, want := range map[bool]string{false: c.served, true: c.isNew} {
 			got, err := play(t, false, c.fault, func(s scene) {
-				before := s.expected(s.tenant)
+				before := s.expectedOutcome(s.tenant)
 				if isNew {
 					before = outcome{}
 				}
-				missing := s.ask(t.Context(), s.tenant, before, anew(s.https, s.tenant))
+				missing := s.probeTenant(t.Context(), s.tenant, before, newConnGetter(s.https, s.tenant))
 				if (missing == "") != (name == "none") {
 					t.Errorf("%s, new %v: the tenant lacks %q", name, isNew, missing)
 				}
@@ -152,11 +152,11 @@ func TestClosedConnectionsFailTheRunOfFleetgateOnly(t *testing.T) {
 		"by a peer": {fault: closes, peer: true, want: "closed-connections=2"},
 	} {
 		got, err := play(t, c.peer, c.fault, func(s scene) {
-			open := s.reuse(t.Context(), s.tenant, nil)
+			open := s.requestOnConn(t.Context(), s.tenant, nil)
 			if c.cut {
 				s.server.CloseClientConnections()
 			}
-			closeAll([]*probe.Conn{s.reuse(t.Context(), s.tenant, open)})
+			closeAll([]*probe.Conn{s.requestOnConn(t.Context(), s.tenant, open)})
 		})
 		if got != c.want || (err != nil) != c.fails {
 			t.Errorf("%s: counted %q instead of %q; the run returned %v", name, got, c.want, err)
@@ -169,8 +169,8 @@ func TestALatePeerIsAResult(t *testing.T) {
 		got, _ := play(t, peer, noFault, func(s scene) {
 			changed := s.tenant
 			changed.generation++
-			err := s.untilServed(t.Context(), changed, s.expected(s.tenant), anew(s.https, changed), -1)
-			if !errors.Is(err, errLate) || (s.excuse(t.Context(), err) == nil) != peer {
+			err := s.awaitServed(t.Context(), changed, s.expectedOutcome(s.tenant), newConnGetter(s.https, changed), -1)
+			if !errors.Is(err, errTimeout) || (s.toleratePeerTimeout(t.Context(), err) == nil) != peer {
 				t.Errorf("peer %v: %v", peer, err)
 			}
 		})
@@ -187,7 +187,7 @@ func TestSaasRejectsSizesThatItCannotMeasure(t *testing.T) {
 	}{{nil, false}, {[]int{15}, false}, {[]int{200, 205}, false}, {[]int{200, 20}, false}, {[]int{16, 22}, true}} {
 		s := Kinds["saas"].New().(*saas)
 		s.Tenants = c.tenants
-		if err := s.check(); (err == nil) != c.valid {
+		if err := s.validate(); (err == nil) != c.valid {
 			t.Errorf("%v: %v", c.tenants, err)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"fmt"
 )
 
-// Joint is a Step that can measure subjects at the same time, so that a slow spell of the machine hits all of them. It
-// gets them all at once if it is the only step of its study.
+// Joint is a Step that can measure several subjects at the same time, so that a slow period of the machine affects them
+// equally. The runner passes it all subjects at once if it is the only step of its study.
 type Joint interface {
 	Step
 	// RunJointly is like Run, with a bench for each subject.
@@ -26,7 +26,7 @@ func (s Study) IsJoint(quick bool) bool {
 	return joint
 }
 
-// measureJointly runs the only step of a study for subjects that are running already.
+// measureJointly runs the only step of a study on all subjects at once. The subjects must already be running.
 func (r *runner) measureJointly(ctx context.Context, starters []Starter, p Planned, step Joint) (err error) {
 	var all []*Bench
 	for _, starter := range starters {

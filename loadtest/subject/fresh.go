@@ -27,40 +27,43 @@ var lessGarbageCollection = []string{"GOGC=400", "GOMEMLIMIT=5GiB"}
 
 // Clusters starts subjects on new local clusters, one at a time.
 type Clusters struct {
-	// Beside is the directory of the shared local Kubernetes ("" = the default). New clusters get one next to it.
+	// Beside is the directory of the shared local Kubernetes cluster, or "" for the default. New clusters use a
+	// directory next to it.
 	Beside   string
 	Progress io.Writer
 
-	built *rig.Options // nil until the first start
+	cachedOptions *rig.Options // nil until the first start
 }
 
-// Installer installs a control plane with a Gateway on a local cluster, and returns where to find it.
+// Installer installs a control plane and a Gateway on a local cluster, and returns the options for finding them.
 type Installer func(ctx context.Context, r *rig.Rig, progress io.Writer) (Options, error)
 
-// Fleetgate returns a starter of Fleetgate with one Envoy.
+// Fleetgate returns a starter for Fleetgate with one Envoy.
 func (c *Clusters) Fleetgate() study.Starter {
 	return c.starter(result.Fleetgate, func(ctx context.Context, r *rig.Rig, progress io.Writer) (Options, error) {
 		return Options{Local: r}, prepare(ctx, r, progress, freshManifest)
 	})
 }
 
-// Peer returns a starter of another control plane.
+// Peer returns a starter for another control plane, which Fleetgate is compared with.
 func (c *Clusters) Peer(name string, in Installer) study.Starter {
 	s := c.starter(name, in)
 	s.Peer = true
 	return s
 }
 
-// Release returns a starter of an earlier commit of Fleetgate, with its own manifests. It counts as a peer, and has the
-// name of the commit.
-func (c *Clusters) Release(commit string) study.Starter { return c.release(commit, freshManifest) }
-
-// ReleaseBesideLocal is like Release, with the Gateway of StartLocal.
-func (c *Clusters) ReleaseBesideLocal(commit string) study.Starter {
-	return c.release(commit, gatewayManifest)
+// Release returns a starter for Fleetgate at an earlier commit, installed from that commit's manifests. The subject
+// counts as a peer, and is named after the commit.
+func (c *Clusters) Release(commit string) study.Starter {
+	return c.releaseStarter(commit, freshManifest)
 }
 
-func (c *Clusters) release(commit, gateway string) study.Starter {
+// ReleaseBesideLocal is like Release, but creates the same Gateway as StartLocal.
+func (c *Clusters) ReleaseBesideLocal(commit string) study.Starter {
+	return c.releaseStarter(commit, gatewayManifest)
+}
+
+func (c *Clusters) releaseStarter(commit, gateway string) study.Starter {
 	start := func(ctx context.Context) (*study.Subject, func() error, error) {
 		o, err := c.options(ctx)
 		if err != nil {
@@ -72,7 +75,7 @@ func (c *Clusters) release(commit, gateway string) study.Starter {
 		}
 		o.Images = maps.Clone(o.Images)
 		o.Images["fleetgate"] = release.Image
-		earlier := &Clusters{Progress: c.Progress, built: &o}
+		earlier := &Clusters{Progress: c.Progress, cachedOptions: &o}
 		s, stop, err := earlier.starter(commit, func(ctx context.Context, r *rig.Rig, w io.Writer) (Options, error) {
 			manifest := filepath.Join(release.Source, "deploy", "install.yaml")
 			if err := install.Fleetgate(ctx, r, manifest, w); err != nil {
@@ -91,7 +94,7 @@ func (c *Clusters) release(commit, gateway string) study.Starter {
 func (c *Clusters) starter(name string, in Installer) study.Starter {
 	return study.Starter{Name: name, Start: func(ctx context.Context) (*study.Subject, func() error, error) {
 		_, _ = fmt.Fprintf(c.Progress, "\nstarting a new local Kubernetes for %s\n", name)
-		r, err := c.up(ctx)
+		r, err := c.startCluster(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -103,7 +106,7 @@ func (c *Clusters) starter(name string, in Installer) study.Starter {
 	}}
 }
 
-func (c *Clusters) up(ctx context.Context) (*rig.Rig, error) {
+func (c *Clusters) startCluster(ctx context.Context) (*rig.Rig, error) {
 	o, err := c.options(ctx)
 	if err != nil {
 		return nil, err
@@ -111,10 +114,10 @@ func (c *Clusters) up(ctx context.Context) (*rig.Rig, error) {
 	return rig.Up(ctx, o)
 }
 
-// options builds what the clusters run, once.
+// options returns the options for new clusters. The first call builds the binaries and images that the clusters run.
 func (c *Clusters) options(ctx context.Context) (o rig.Options, err error) {
-	if c.built != nil {
-		return *c.built, nil
+	if c.cachedOptions != nil {
+		return *c.cachedOptions, nil
 	}
 	dir, err := directory(ctx, c.Beside)
 	if err == nil {
@@ -125,7 +128,7 @@ func (c *Clusters) options(ctx context.Context) (o rig.Options, err error) {
 	}
 	o = rig.Options{Dir: dir + "-fresh", Clusters: 1, Channel: "standard", Env: lessGarbageCollection}
 	if o, err = build.Options(ctx, o, c.Progress); err == nil {
-		c.built = &o
+		c.cachedOptions = &o
 	}
 	return o, err
 }

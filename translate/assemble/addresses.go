@@ -17,46 +17,50 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy that reads the client's address depends on how its Gateway finds that address. If the Gateway does not know
-// how, such a policy admits nobody. If it may find another address than the client's, the policy's status says so.
+// A policy that reads the client's address depends on how its Gateway detects that address. If the Gateway does not
+// know how to detect it, the policy denies all requests. If the detected address may not be the client's, the policy's
+// status says so.
 
-// addressing is what a Gateway knows about the addresses of its clients.
+// addressing describes how reliably a Gateway detects the addresses of its clients.
 type addressing struct {
-	unknown bool  // see record.ReasonAddressesUnknown
-	doubt   lapse // why they may not be found as the Gateway asks, zero = they are
-	// ofRequests and ofStreams say why the fleet's Service hides them, if Fleetgate runs the fleet; "" = it does not.
-	ofRequests, ofStreams string
+	unknown       bool      // see record.ReasonAddressesUnknown
+	whyUnreliable policyGap // why detection may differ from the Gateway's spec; zero if it does not
+	// whyHiddenHTTP and whyHiddenL4 explain why the fleet's Service hides client addresses from HTTP and L4 listeners,
+	// if Fleetgate runs the fleet. They are empty if the addresses are visible.
+	whyHiddenHTTP, whyHiddenL4 string
 }
 
-const hiddenByService = "its Service has externalTrafficPolicy Cluster, so the Envoys may see a node's address in " +
+const msgHiddenByService = "its Service has externalTrafficPolicy Cluster, so the Envoys may see a node's address in " +
 	"place of the client's: set service.externalTrafficPolicy to Local in the EnvoyFleet of its class, or set "
 
-// addressingOf takes the content of a Gateway that is served, and the newest one.
+// addressingOf returns how reliably a Gateway detects client addresses. l is the Gateway's served content, and cur is
+// its newest content.
 func addressingOf(l live, cur *decoded) (out addressing) {
 	r := l.value.(*record.Gateway)
 	if newest, ok := cur.value.(*record.Gateway); ok && cur.err == nil && !edgeOf(r).FindsClientsAs(edgeOf(newest)) {
-		out.doubt = lapse{reason: notLive(l).reason, message: "the Gateway's newest version, which finds the " +
-			"addresses of clients otherwise, is not served: see its status"}
+		out.whyUnreliable = policyGap{reason: gapNotLive(l).reason,
+			message: "the Gateway's newest version, which finds the " +
+				"addresses of clients otherwise, is not served: see its status"}
 	}
-	invalid := func(result string) lapse {
-		return lapse{reason: string(gatewayv1.GatewayReasonInvalidParameters),
+	invalid := func(result string) policyGap {
+		return policyGap{reason: string(gatewayv1.GatewayReasonInvalidParameters),
 			message: "the Gateway's parameters are invalid, so " + result + ": see its status"}
 	}
 	for _, p := range r.Problems {
 		switch p.Reason {
 		case record.ReasonAddressesUnknown:
-			out.unknown, out.doubt = true, invalid("the addresses of clients are unknown, and nobody may enter")
+			out.unknown, out.whyUnreliable = true, invalid("the addresses of clients are unknown, and nobody may enter")
 		case record.ReasonAddressesAssumed:
-			out.doubt = invalid("it finds the addresses of clients as the last valid ones said")
+			out.whyUnreliable = invalid("it finds the addresses of clients as the last valid ones said")
 		}
 	}
-	ofRequests, ofStreams := r.Infrastructure.HidesClients()
-	if ofStreams {
-		out.ofStreams = hiddenByService + "proxyProtocol, since TCP and TLS listeners have no X-Forwarded-For"
+	hiddenHTTP, hiddenL4 := r.Infrastructure.HidesClients()
+	if hiddenL4 {
+		out.whyHiddenL4 = msgHiddenByService + "proxyProtocol, since TCP and TLS listeners have no X-Forwarded-For"
 	}
-	if ofRequests {
-		out.ofRequests = hiddenByService + "proxyProtocol or clientIPDetection"
-		out.ofStreams = out.ofRequests
+	if hiddenHTTP {
+		out.whyHiddenHTTP = msgHiddenByService + "proxyProtocol or clientIPDetection"
+		out.whyHiddenL4 = out.whyHiddenHTTP
 	}
 	return out
 }
@@ -68,9 +72,10 @@ func edgeOf(r *record.Gateway) *record.Edge {
 	return r.Infrastructure.Edge
 }
 
-// tieToRanges makes the chain of direct clients change with the trusted ranges, so that Envoy drains it then. Otherwise
-// a balancer that has just become trusted would keep its connections there, on which all clients have its address.
-func (g *gateway) tieToRanges(c *listenerv3.FilterChain) {
+// addTrustedRangesHash adds a hash of the trusted ranges to the filter chain for direct clients, so that Envoy drains
+// the chain when the ranges change. Otherwise a load balancer that has just become trusted would keep its connections
+// on that chain, where every client appears to have the load balancer's address.
+func (g *gateway) addTrustedRangesHash(c *listenerv3.FilterChain) {
 	ranges := g.edge().TrustedRanges
 	if len(ranges) == 0 || len(c.GetFilterChainMatch().GetDirectSourcePrefixRanges()) > 0 ||
 		!g.applies(format.ClientAddresses) {
@@ -81,99 +86,103 @@ func (g *gateway) tieToRanges(c *listenerv3.FilterChain) {
 		"fleetgate": {Fields: map[string]*structpb.Value{"trusted": hash}}}}
 }
 
-// closes reports whether a policy admits nobody for lack of addresses.
-func (a addressing) closes(p *record.Attached) bool {
+// failsClosed reports whether a policy denies all requests because client addresses are unknown.
+func (a addressing) failsClosed(p *record.Attached) bool {
 	return a.unknown && p.Enforces() && p.Guard.ReadsAddress()
 }
 
 func (a addressing) problem(p *record.Attached) record.Problem {
-	return notEnforced(fmt.Sprintf("AccessPolicy %s depends on the client's address, but %s", p.Policy.Name,
-		a.doubt.message))
+	return notEnforcedProblem(fmt.Sprintf("AccessPolicy %s depends on the client's address, but %s", p.Policy.Name,
+		a.whyUnreliable.message))
 }
 
-// closeListener closes the filters of a listener if one of its policies lacks addresses, and returns them. f may be
-// nil.
+// closeListener makes the filters of a listener fail closed if one of its policies needs client addresses that are
+// unknown. It returns f, which may be nil.
 func (a addressing) closeListener(f *listenerFilters) *listenerFilters {
 	if f != nil {
-		if at := slices.IndexFunc(f.policies.access, a.closes); at >= 0 {
+		if at := slices.IndexFunc(f.policies.access, a.failsClosed); at >= 0 {
 			f.close(a.problem(f.policies.access[at]))
 		}
 	}
 	return f
 }
 
-// closesRule reports whether a policy of a route's rule lacks addresses.
+// closesRule reports whether a route's rule fails closed because one of its policies needs client addresses that are
+// unknown.
 func (a addressing) closesRule(r *record.Route, rule int) bool {
 	return a.unknown && slices.ContainsFunc(r.Policies, func(p record.Attached) bool {
-		return slices.Contains(p.Rules, rule) && a.closes(&p)
+		return slices.Contains(p.Rules, rule) && a.failsClosed(&p)
 	})
 }
 
-// closedRules returns a problem for each policy of a route that lacks addresses.
+// closedRules returns a problem for each policy of a route that needs client addresses that are unknown.
 func (a addressing) closedRules(r *record.Route) (out []record.Problem) {
 	for i := range r.Policies {
-		if p := &r.Policies[i]; len(p.Rules) > 0 && a.closes(p) {
+		if p := &r.Policies[i]; len(p.Rules) > 0 && a.failsClosed(p) {
 			out = append(out, a.problem(p))
 		}
 	}
 	return out
 }
 
-// closeGlobal returns a global policy as the Gateway runs it: one that lacks addresses refuses all that it checks.
-func (a addressing) closeGlobal(p *record.GlobalPolicy) *record.GlobalPolicy {
-	if !a.closes(&p.Attached) {
+// failClosedGlobal returns a global policy in the form that the Gateway runs. If the policy needs client addresses that
+// are unknown, that form denies all traffic that the policy checks.
+func (a addressing) failClosedGlobal(p *record.GlobalPolicy) *record.GlobalPolicy {
+	if !a.failsClosed(&p.Attached) {
 		return p
 	}
 	out := *p
-	out.Filters = [][]byte{refuseAll}
+	out.Filters = [][]byte{denyAllFilter}
 	out.Attached.Guard = &record.Guard{Problem: new(a.problem(&p.Attached))}
 	if p.Attached.Guard.Addresses != nil {
-		out.Attached.Guard.Addresses = &record.Addresses{Deny: everybody}
+		out.Attached.Guard.Addresses = &record.Addresses{Deny: allAddresses}
 	}
 	return &out
 }
 
-// refuseAll is the marshalled Any of an HTTP filter that answers 403, because none of its policies allows a request.
-var refuseAll = func() []byte {
+// denyAllFilter is the marshalled Any of an RBAC filter without allow policies, which responds to every request with
+// 403.
+var denyAllFilter = func() []byte {
 	packed, err := envoy.Any(&httprbacv3.RBAC{Rules: &rbacv3.RBAC{Action: rbacv3.RBAC_ALLOW}})
 	if err != nil {
-		panic(err) // a constant of this package is wrong
+		panic(err) // The message is constant, so an error is a bug in this package.
 	}
 	b, _ := proto.Marshal(packed) // An Any has only a name and bytes.
 	return b
 }()
 
-func readsAddress(entries []record.Attached) bool {
+func readsClientIP(entries []record.Attached) bool {
 	return slices.ContainsFunc(entries, func(a record.Attached) bool { return a.Guard.ReadsAddress() })
 }
 
-// hiddenFrom returns why the fleet's Service hides the addresses that the entries of a policy read, "" = it does not.
-func (g *gateway) hiddenFrom(u use, l live, entries []record.Attached) string {
+// whyClientIPHidden returns why the fleet's Service hides the client addresses that a policy's entries read, or "" if
+// it does not hide them.
+func (g *gateway) whyClientIPHidden(u policyUse, l live, entries []record.Attached) string {
 	switch {
-	case !readsAddress(entries):
+	case !readsClientIP(entries):
 		return ""
 	case entries[0].Guard.Addresses == nil:
-	case u.key.Kind == record.KindRoute && isStream(l.route()),
+	case u.key.Kind == record.KindRoute && isL4Route(l.route()),
 		u.key.Kind != record.KindRoute && slices.ContainsFunc(g.of(g.setsByKey[u.key]), func(l *listener) bool {
 			return l.streams() && g.policiesFor(l).has(entries[0].Policy)
 		}):
-		return g.addressing.ofStreams
+		return g.addressing.whyHiddenL4
 	}
-	return g.addressing.ofRequests
+	return g.addressing.whyHiddenHTTP
 }
 
-// Behind returns the status as it is if Fleetgate runs the fleets for which provisioned is true, behind its own
-// Services.
+// Behind returns the status, adjusted for fleets that run behind a Service that Fleetgate created. That Service may
+// hide client addresses from the policy. provisioned reports whether Fleetgate runs a fleet.
 func (s PolicyStatus) Behind(provisioned func(fleet string) bool) PolicyStatus {
 	s.Ancestors = slices.Clone(s.Ancestors)
 	for i, a := range s.Ancestors {
 		k := a.Gateway
-		if e := a.Enforcement; e == nil || e.hidden == "" ||
+		if e := a.Enforcement; e == nil || e.whyIPHidden == "" ||
 			!provisioned(record.FleetName(k.Cluster, k.Namespace, k.Name)) {
 			continue
 		}
-		why := lapse{reason: record.ReasonNotEnforced,
-			message: fmt.Sprintf("Gateway %s/%s: %s", k.Namespace, k.Name, a.Enforcement.hidden)}
+		why := policyGap{reason: record.ReasonNotEnforced,
+			message: fmt.Sprintf("Gateway %s/%s: %s", k.Namespace, k.Name, a.Enforcement.whyIPHidden)}
 		s.Ancestors[i].Enforcement = nil
 		s.Ancestors[i].Conditions = append(slices.Clip(a.Conditions), why.condition(s.Object))
 	}

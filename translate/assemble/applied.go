@@ -6,29 +6,30 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Applied is a policy as an object has it.
+// Applied is a policy together with the object that it applies to.
 type Applied struct {
 	record.Attached
-	Owner record.Object // the object whose record lists it
-	// ReplacedBy is the AccessPolicy of a section that applies instead of this one, nil = none.
+	Owner record.Object // the object whose record lists the policy
+	// ReplacedBy is the section's AccessPolicy that applies instead of this policy, or nil if there is none.
 	ReplacedBy *record.Object
-	Global     bool // it is a global policy, which selects Owner
-	// Forged are the headers of a client that are removed before the checks of Owner, if that has listeners.
+	Global     bool // the policy is a global policy that selects Owner
+	// Forged lists the client-supplied headers that are removed before Owner's auth checks. It is set only if Owner is
+	// a Gateway or a ListenerSet.
 	Forged []string
 }
 
-// HostPolicies is what runs before the routes of a host.
+// HostPolicies describes the policies and filters that run before the routes of a host.
 type HostPolicies struct {
 	Applied []Applied // the Gateway's policies, then the ListenerSet's; each from least to most specific
-	// Filters means that the listener has filters of its own. They follow the AccessPolicies, and all of these then
-	// come before CORS.
+	// Filters means that the listener has filters of its own. They run after the AccessPolicies, and both then run
+	// before CORS.
 	Filters bool
-	Closed  string // why its policies admit nobody, "" = they do not
-	// Vouched are the headers that the listener's own filters may set.
+	Closed  string // why the listener's policies deny all requests; empty if they do not
+	// Vouched lists the headers that the listener's own filters may set.
 	Vouched []string
 }
 
-// HostPolicies returns the policies of the listener of a Gateway that owns a host on a port, "" = any host.
+// HostPolicies returns the policies of the Gateway listener that owns a host on a port. An empty host means any host.
 func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host string) (out HostPolicies) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -58,35 +59,36 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 		out.Closed = guard.problems[0].Message
 	}
 	for _, c := range guard.checks {
-		if c.Optional {
+		if c.KeepsClientValue {
 			out.Vouched = append(out.Vouched, c.Sets...)
 		}
 	}
-	out.Applied = guard.policies.of(g.record.Object, g.record.Policies)
+	out.Applied = guard.policies.appliedFrom(g.record.Object, g.record.Policies)
 	if l != nil && l.set != nil {
-		out.Applied = append(out.Applied, guard.policies.of(l.set.record.Object, l.set.record.Policies)...)
+		out.Applied = append(out.Applied, guard.policies.appliedFrom(l.set.record.Object, l.set.record.Policies)...)
 	}
 	for i, a := range out.Applied {
-		out.Applied[i].Forged = guard.owners[1].forged
-		if guard.policies.ofGateway > 0 && a.Owner == g.record.Object {
-			out.Applied[i].Forged = guard.owners[0].forged
+		out.Applied[i].Forged = guard.owners[1].stripHeaders
+		if guard.policies.gatewayCount > 0 && a.Owner == g.record.Object {
+			out.Applied[i].Forged = guard.owners[0].stripHeaders
 		}
 		if guard.crowded && a.Guard != nil && a.Guard.Reports {
-			out.Applied[i].Guard = &record.Guard{Reports: true} // it does not run here
+			out.Applied[i].Guard = &record.Guard{Reports: true} // The policy does not run on this listener.
 		}
 	}
 	return out
 }
 
-// of returns those of an owner's policies that a listener has, and the AccessPolicy that one of them replaces.
-func (p listenerPolicies) of(owner record.Object, policies []record.Attached) (out []Applied) {
+// appliedFrom returns the owner's policies that apply to the listener, and any AccessPolicy of the whole owner that
+// they replace.
+func (p listenerPolicies) appliedFrom(owner record.Object, policies []record.Attached) (out []Applied) {
 	var guard *record.Attached
 	for i := range policies {
 		if a := &policies[i]; guard == nil && a.Enforces() && slices.Contains(p.access, a) {
 			guard = a
 		}
 	}
-	for i := range policies { // they are sorted by section
+	for i := range policies { // The policies are sorted by section.
 		switch a := &policies[i]; {
 		case slices.Contains(p.access, a) || slices.Contains(p.traffic, a):
 			out = append(out, Applied{Attached: *a, Owner: owner})

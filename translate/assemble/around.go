@@ -7,8 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Around returns the records that decide on the requests which a route can take, with the contents that it has or with
-// others. It leaves out the routes of other hosts, and their backends.
+// Around returns the records that affect the requests which a route can match, with its stored contents or with the
+// contents in others. It omits the routes of other hosts, and their backends.
 func (r Records) Around(route record.Key, others []record.Content) Records {
 	versions := r.changes[route].versions(route.Kind)
 	for _, c := range others {
@@ -40,7 +40,7 @@ func (r Records) Around(route record.Key, others []record.Content) Records {
 	return out
 }
 
-// versions returns all contents of a change.
+// versions returns the current, previous and rollback contents of a change, decoded.
 func (c Change) versions(kind record.Kind) (out []*decoded) {
 	all := []*Content{c.Cur, c.Prev}
 	if c.Rollback != nil {
@@ -54,7 +54,7 @@ func (c Change) versions(kind record.Kind) (out []*decoded) {
 	return out
 }
 
-// sharesHost reports whether two contents of routes can match the same host.
+// sharesHost reports whether two route contents can match the same host.
 func (d *decoded) sharesHost(other *decoded) bool {
 	a, b := d.route().Hostnames, other.route().Hostnames
 	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(x string) bool {
@@ -62,8 +62,8 @@ func (d *decoded) sharesHost(other *decoded) bool {
 	})
 }
 
-// Serving returns a State of the records in which a route is not rolled back. If content is not nil, the route has
-// that content, and does not wait for the records that it refers to.
+// Serving assembles a State from the records, ignoring any rollback of the given route. If content is not nil, the
+// route gets that content, and does not wait for the records that it refers to.
 func (r Records) Serving(route record.Key, content *record.Content) *State {
 	c := r.changes[route]
 	c.Key, c.Rollback = route, nil

@@ -14,45 +14,49 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A request tries the regular expressions of its host one after the other, on a worker that all tenants share. So each
-// namespace has a budget for each host. Its routes beyond that, the newest first, keep only their claims.
+// Envoy tries the regular expressions of a request's host one after another, on a worker thread that all tenants share.
+// So each namespace has a budget for each host. Routes that exceed the budget, newest first, are not served, and only
+// reserve the matches that restrict access.
 
-// maxScans is that budget. It also bounds the expression of a rewrite, of which a request meets only one.
+// maxScans is the regex budget of one namespace on one host, in scans (see scan.FullScan). It also limits the
+// expression of a rewrite, because a request runs at most one rewrite.
 const maxScans = 256
 
-// charge is what an expression costs the requests whose path begins with a prefix, in lower case.
-type charge struct {
+// prefixCost is the cost of a regular expression for the requests whose path begins with prefix. The prefix is in lower
+// case.
+type prefixCost struct {
 	prefix string
 	steps  int
 }
 
-// cost is what the expressions of a route can cost one request.
+// cost is the work that the regular expressions of a route can cause for one request.
 type cost struct {
-	charges []charge
-	rewrite int // the steps of its most expensive rewrite
-	// dearest is the most expensive of all its expressions, which takes most steps.
-	dearest string
-	most    int
+	prefixCosts  []prefixCost
+	rewriteSteps int // steps of the most expensive rewrite
+	// costliest is the route's most expensive expression, and costliestSteps is its cost.
+	costliest      string
+	costliestSteps int
 }
 
-// note returns the steps of an expression, and remembers the most expensive one.
-func (c *cost) note(expr string, steps int) int {
-	if steps > c.most {
-		c.dearest, c.most = expr, steps
+// trackCostliest remembers expr if it is the most expensive expression so far. It returns steps.
+func (c *cost) trackCostliest(expr string, steps int) int {
+	if steps > c.costliestSteps {
+		c.costliest, c.costliestSteps = expr, steps
 	}
 	return steps
 }
 
-// cost meters each version of a route once, and only if some host has it. That can take 30 ms.
-func (s *served) cost() *cost {
+// regexCost returns the cost of the route's regular expressions. Measuring can take 30 ms, so each version of a route
+// is measured only once, and only when a host uses it.
+func (s *served) regexCost() *cost {
 	d := s.live.decoded
-	d.metered.Do(func() { d.routeCost = costOf(s.route) })
+	d.metered.Do(func() { d.routeCost = regexCostOf(s.route) })
 	return d.routeCost
 }
 
-// costOf returns nil for a route without expressions. It reads the Envoy routes, so it also covers the records of
-// earlier releases.
-func costOf(r *record.Route) *cost {
+// regexCostOf measures the regular expressions of a route, and returns nil if there are none. It reads the Envoy
+// routes, so it also works for records that earlier releases wrote.
+func regexCostOf(r *record.Route) *cost {
 	var out cost
 	var meter scan.Meter
 	rewrites := slices.ContainsFunc(r.Policies, func(a record.Attached) bool { return hasField(a, "regexRewrite") })
@@ -63,13 +67,14 @@ func costOf(r *record.Route) *cost {
 			}
 		}
 	}
-	if len(out.charges)+out.rewrite == 0 {
+	if len(out.prefixCosts)+out.rewriteSteps == 0 {
 		return nil
 	}
 	return new(out)
 }
 
-// add charges a marshalled Route. Envoy may match headers and parameters before the path, so they cost every request.
+// add adds the cost of a marshalled Route. Envoy may match headers and query parameters before the path, so their
+// expressions are charged to every request.
 func (c *cost) add(meter *scan.Meter, b []byte) {
 	const longestPrefix = 64
 	var route routev3.Route
@@ -77,8 +82,9 @@ func (c *cost) add(meter *scan.Meter, b []byte) {
 		return
 	}
 	if expr := route.GetMatch().GetSafeRegex().GetRegex(); expr != "" {
-		steps, prefix := meter.Match(expr)
-		c.charges = append(c.charges, charge{prefix[:min(len(prefix), longestPrefix)], c.note(expr, steps)})
+		steps, prefix := meter.MatchCost(expr)
+		c.prefixCosts = append(c.prefixCosts,
+			prefixCost{prefix[:min(len(prefix), longestPrefix)], c.trackCostliest(expr, steps)})
 	}
 	var others []string
 	for _, h := range route.GetMatch().GetHeaders() {
@@ -89,70 +95,70 @@ func (c *cost) add(meter *scan.Meter, b []byte) {
 	}
 	for _, expr := range others {
 		if expr != "" {
-			steps, _ := meter.Match(expr)
-			c.charges = append(c.charges, charge{"", c.note(expr, steps)})
+			steps, _ := meter.MatchCost(expr)
+			c.prefixCosts = append(c.prefixCosts, prefixCost{"", c.trackCostliest(expr, steps)})
 		}
 	}
 	if expr := route.GetRoute().GetRegexRewrite().GetPattern().GetRegex() +
 		route.GetRedirect().GetRegexRewrite().GetPattern().GetRegex(); expr != "" {
-		c.rewrite = max(c.rewrite, c.note(expr, meter.Rewrite(expr)))
+		c.rewriteSteps = max(c.rewriteSteps, c.trackCostliest(expr, meter.RewriteCost(expr)))
 	}
 }
 
-// prefixTree sums charges. A path pays those of all its prefixes.
+// prefixTree sums costs by path prefix. The cost of a path is the sum of the costs of all its prefixes.
 type prefixTree struct {
-	own, worst int // worst includes own, and the most expensive way down
-	below      map[byte]*prefixTree
+	ownSteps, maxSteps int // maxSteps is ownSteps plus the largest maxSteps of any child
+	children           map[byte]*prefixTree
 }
 
 func (t *prefixTree) add(prefix string, steps int) {
 	if prefix == "" {
-		t.own += steps
+		t.ownSteps += steps
 	} else {
-		if t.below == nil {
-			t.below = map[byte]*prefixTree{}
+		if t.children == nil {
+			t.children = map[byte]*prefixTree{}
 		}
-		if t.below[prefix[0]] == nil {
-			t.below[prefix[0]] = new(prefixTree)
+		if t.children[prefix[0]] == nil {
+			t.children[prefix[0]] = new(prefixTree)
 		}
-		t.below[prefix[0]].add(prefix[1:], steps)
+		t.children[prefix[0]].add(prefix[1:], steps)
 	}
-	t.worst = t.own
-	for _, next := range t.below {
-		t.worst = max(t.worst, t.own+next.worst)
+	t.maxSteps = t.ownSteps
+	for _, next := range t.children {
+		t.maxSteps = max(t.maxSteps, t.ownSteps+next.maxSteps)
 	}
 }
 
-// afford adds the cost of a route, unless that exceeds the budget.
-func (t *prefixTree) afford(c *cost) bool {
-	for _, each := range c.charges {
+// tryAdd adds the cost of a route unless that exceeds the budget, and reports whether it added the cost.
+func (t *prefixTree) tryAdd(c *cost) bool {
+	for _, each := range c.prefixCosts {
 		t.add(each.prefix, each.steps)
 	}
-	if max(t.worst, c.rewrite) <= maxScans*scan.Whole {
+	if max(t.maxSteps, c.rewriteSteps) <= maxScans*scan.FullScan {
 		return true
 	}
-	for _, each := range c.charges {
+	for _, each := range c.prefixCosts {
 		t.add(each.prefix, -each.steps)
 	}
 	return false
 }
 
-// tooCostly returns the routes of a host that exceed the budget of their namespace.
-func (h *host) tooCostly() map[*served]bool {
+// routesOverBudget returns the routes of a host that exceed the budget of their namespace.
+func (h *host) routesOverBudget() map[*served]bool {
 	var routes map[*served]bool
 	total := 0
 	for _, it := range h.items {
-		if c := it.route.cost(); c != nil && !routes[it.route] {
+		if c := it.route.regexCost(); c != nil && !routes[it.route] {
 			if routes == nil {
 				routes = map[*served]bool{}
 			}
-			routes[it.route], total = true, total+c.rewrite
-			for _, each := range c.charges {
+			routes[it.route], total = true, total+c.rewriteSteps
+			for _, each := range c.prefixCosts {
 				total += each.steps
 			}
 		}
 	}
-	if total <= maxScans*scan.Whole {
+	if total <= maxScans*scan.FullScan {
 		return nil
 	}
 	budgets := map[string]*prefixTree{}
@@ -160,29 +166,32 @@ func (h *host) tooCostly() map[*served]bool {
 		if budgets[s.key.Namespace] == nil {
 			budgets[s.key.Namespace] = new(prefixTree)
 		}
-		routes[s] = !budgets[s.key.Namespace].afford(s.cost())
+		routes[s] = !budgets[s.key.Namespace].tryAdd(s.regexCost())
 	}
 	return routes
 }
 
-// settleBudgets marks the matches that are too costly, and returns the routes for which that has changed. It adds to
-// claims those of the matches that leave the host or return to it.
+// settleBudgets marks the matches that exceed a budget, and returns the routes that start or stop exceeding the regex
+// budget. For each match that leaves or rejoins the host, it adds the hash of the match's conditions to claims.
 func (h *host) settleBudgets(g *gateway, claims map[uint64]*item) (changed []record.Key) {
-	costly := h.tooCostly()
+	costly := h.routesOverBudget()
 	for _, it := range h.items {
 		if costly[it.route] != it.costly {
 			it.costly, changed = !it.costly, append(changed, it.route.key)
 		}
-		if over := (it.costly || g.copies.excess[it.route.key]) && g.applies(format.RequestBudgets); over != it.over {
-			it.over, it.left, claims[it.claim.sum] = over, over && !restrict.Restricts(it.compiled()), nil
+		if over := (it.costly || g.copies.overBudget[it.route.key]) && g.applies(format.RequestBudgets); over != it.over {
+			it.over, it.left, claims[it.claim.sum] = over, over && !restrict.Restricts(it.compiledMatch()), nil
 		}
 	}
 	return slices.Compact(changed)
 }
 
-func (it *item) compiled() *record.Match { return &it.route.route.Rules[it.rule].Matches[it.match] }
+func (it *item) compiledMatch() *record.Match {
+	return &it.route.route.Rules[it.rule].Matches[it.match]
+}
 
-// withinBudgets returns some matches of a host, with claims in place of those that exceed a budget.
+// withinBudgets returns the given matches of a host with the budgets applied. A match that exceeds a budget responds
+// with 500 if it restricts access, and is dropped otherwise.
 func withinBudgets(items []*item) []*item {
 	if !slices.ContainsFunc(items, func(it *item) bool { return it.over }) {
 		return items
@@ -193,8 +202,8 @@ func withinBudgets(items []*item) []*item {
 			out = append(out, it)
 		} else if !it.left {
 			closed := *it
-			closed.bytes = restrict.Close(it.compiled()).Bytes
-			if exact, ok := answer500(it.bytes); ok && !it.costly { // Its match is affordable, and need not be widened.
+			closed.bytes = restrict.Close(it.compiledMatch()).Bytes
+			if exact, ok := answer500(it.bytes); ok && !it.costly { // A cheap match need not be widened.
 				closed.bytes = exact
 			}
 			out = append(out, &closed)
@@ -203,9 +212,9 @@ func withinBudgets(items []*item) []*item {
 	return out
 }
 
-// overBudgets returns which budget a route exceeds where it is bound, "" = none.
-func (g *gateway) overBudgets(k record.Key, bindings []binding) string {
-	if g.copies.excess[k] {
+// whyOverBudget returns a message about the budget that a route exceeds in its bindings, or "" if it exceeds none.
+func (g *gateway) whyOverBudget(k record.Key, bindings []binding) string {
+	if g.copies.overBudget[k] {
 		return fmt.Sprintf("the route is not served, because namespace %s has too many copies of AccessPolicies on "+
 			"this Gateway, one for each match, hostname and listener: use fewer of these, or let a policy target the "+
 			"listener", k.Namespace)
@@ -214,34 +223,34 @@ func (g *gateway) overBudgets(k record.Key, bindings []binding) string {
 		if len(b.configs) == 0 || b.configs[0].members[k] == nil {
 			continue
 		}
-		m := b.configs[0].members[k] // all of them agree
+		m := b.configs[0].members[k] // All configs give the same result.
 		if at := slices.Index(m.hosts, b.domain); at >= 0 && len(m.items[at]) > 0 && m.items[at][0].costly {
-			c := m.items[at][0].route.cost()
+			c := m.items[at][0].route.regexCost()
 			return fmt.Sprintf("the route is not served at %s, because the regular expressions of namespace %s could "+
 				"cost a request more than %d scans, of which %.80q takes %d: begin paths with longer literal "+
 				"prefixes, use fewer expressions, and avoid counted repetitions after .*", b.place(), k.Namespace,
-				maxScans, c.dearest, (c.most+scan.Whole-1)/scan.Whole)
+				maxScans, c.costliest, (c.costliestSteps+scan.FullScan-1)/scan.FullScan)
 		}
 	}
 	return ""
 }
 
-// closedForBudgets returns the message for a route that is not served for its cost, "" = it is.
-func (g *gateway) closedForBudgets(k record.Key, bindings []binding) string {
+// whyDeniedByBudget returns why a route is not served because of its cost, or "" if no budget prevents serving it.
+func (g *gateway) whyDeniedByBudget(k record.Key, bindings []binding) string {
 	if !g.applies(format.RequestBudgets) {
 		return ""
 	}
-	return g.overBudgets(k, bindings)
+	return g.whyOverBudget(k, bindings)
 }
 
-// ExceedsBudgets reports whether a route costs more than its namespace may from format.RequestBudgets on.
+// ExceedsBudgets reports whether a route exceeds a namespace budget that applies from format.RequestBudgets on.
 //
-// It serves only the preview of one upgrade. Do not build on it.
+// It exists only for the preview of one upgrade. Do not use it in new code.
 func (s *State) ExceedsBudgets(route record.Key) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	r := s.routes[route]
 	return r != nil && slices.ContainsFunc(r.attachments, func(a *attachment) bool {
-		return a.gateway.overBudgets(route, a.bindings) != ""
+		return a.gateway.whyOverBudget(route, a.bindings) != ""
 	})
 }

@@ -7,26 +7,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Envoy loads an AccessPolicy once for each match, hostname and listener of its route, and does that again whenever any
-// route of the listener changes. The quota of routes does not bound this product. So a route has some copies for free,
-// and the others count towards a budget of its namespace, unless that is the Gateway's.
+// Envoy loads a copy of an AccessPolicy for each combination of match, hostname and listener of its route. It reloads
+// the copies whenever any route of the listener changes, and the route quota does not limit their number. So each route
+// gets freeCopies copies for free, and further copies count towards a budget of maxCopies for its namespace. The
+// Gateway's own namespace is exempt.
 const freeCopies, maxCopies = 64, 512
 
-// copyBudgets holds the routes of a Gateway that have more than their free copies.
+// copyBudgets tracks the routes of a Gateway that have more than freeCopies copies of AccessPolicies.
 type copyBudgets struct {
-	charged map[string]map[record.Key]copied // by namespace
-	excess  map[record.Key]bool
-	dirty   map[string]struct{}
+	charged    map[string]map[record.Key]routeCopies // by namespace
+	overBudget map[record.Key]bool
+	dirty      map[string]struct{}
 }
 
-type copied struct {
+type routeCopies struct {
 	route  *served
 	copies int
 }
 
-// copiesOf returns the number of copies of AccessPolicies that a route has in one virtual host. Reporting
-// policies do not count, because they change no answer.
-func copiesOf(r *record.Route) (n int) {
+// countPolicyCopies returns the number of copies of AccessPolicies that a route has in one virtual host. Policies in
+// Report mode do not count, because they must never change a response.
+func countPolicyCopies(r *record.Route) (n int) {
 	for _, a := range r.Policies {
 		for _, rule := range a.Rules {
 			if a.Enforces() && a.Guard.Steps > 0 && rule < len(r.Rules) {
@@ -37,42 +38,45 @@ func copiesOf(r *record.Route) (n int) {
 	return n
 }
 
-// chargeCopies counts a route as it is bound now; nil = it is not served.
+// chargeCopies updates the number of copies that are charged for a route, given its current bindings. s is nil if the
+// route is not served.
 func (g *gateway) chargeCopies(k record.Key, s *served, bindings []binding) {
 	b, copies := &g.copies, 0
 	if s != nil && k.Namespace != g.key.Namespace {
 		hosts := filter(bindings, func(b binding) bool { return len(b.configs) > 0 && !b.claims })
-		copies = copiesOf(s.route)*len(hosts) - freeCopies
+		copies = countPolicyCopies(s.route)*len(hosts) - freeCopies
 	}
 	if _, was := b.charged[k.Namespace][k]; !was && copies <= 0 {
 		return
 	}
 	if b.charged == nil {
-		b.charged, b.excess, b.dirty = map[string]map[record.Key]copied{}, map[record.Key]bool{}, map[string]struct{}{}
+		b.charged, b.overBudget = map[string]map[record.Key]routeCopies{}, map[record.Key]bool{}
+		b.dirty = map[string]struct{}{}
 	}
 	if b.charged[k.Namespace] == nil {
-		b.charged[k.Namespace] = map[record.Key]copied{}
+		b.charged[k.Namespace] = map[record.Key]routeCopies{}
 	}
-	b.charged[k.Namespace][k], b.dirty[k.Namespace] = copied{s, copies}, struct{}{}
+	b.charged[k.Namespace][k], b.dirty[k.Namespace] = routeCopies{s, copies}, struct{}{}
 	if copies <= 0 {
 		delete(b.charged[k.Namespace], k)
-		delete(b.excess, k)
+		delete(b.overBudget, k)
 	}
 }
 
-// settleCopies gives the budgets to the oldest routes, and marks the routes that come to exceed one or cease to.
+// settleCopies allocates each namespace's budget to its oldest routes first. It marks the routes that start or stop
+// exceeding the budget as changed.
 func (g *gateway) settleCopies() {
 	b := &g.copies
 	for namespace := range b.dirty {
 		left := maxCopies
-		byAge := func(x, y copied) int { return compareRoute(x.route, y.route) }
+		byAge := func(x, y routeCopies) int { return compareRoute(x.route, y.route) }
 		for _, c := range slices.SortedFunc(maps.Values(b.charged[namespace]), byAge) {
 			excess := c.copies > left
 			if !excess {
 				left -= c.copies
 			}
-			if excess != b.excess[c.route.key] {
-				b.excess[c.route.key] = excess
+			if excess != b.overBudget[c.route.key] {
+				b.overBudget[c.route.key] = excess
 				g.markHostsOf(c.route.key)
 			}
 		}
@@ -97,9 +101,9 @@ func (g *gateway) markHostsOf(k record.Key) {
 	}
 }
 
-// sharesCopies reports whether a namespace draws on the budget of some Gateway. A change of one of its routes may then
-// affect routes of other hosts.
-func (s *State) sharesCopies(cluster, namespace string) bool {
+// usesCopyBudget reports whether a namespace uses its budget for policy copies on any Gateway. A change to one of the
+// namespace's routes may then affect routes of other hosts.
+func (s *State) usesCopyBudget(cluster, namespace string) bool {
 	for k, f := range s.fleets {
 		if k.Cluster == cluster && f.gateway != nil && len(f.gateway.copies.charged[namespace]) > 0 {
 			return true

@@ -11,13 +11,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A status has the problems behind its conditions, so that readers get codes and causes. A problem belongs to the
-// condition of its type.
+// A status carries the problems behind its conditions, so that callers get their codes and causes. Each problem belongs
+// to the condition whose type is in its Condition field.
 
 // conditionRouteProgrammed is the condition in which the status writer reports ParentStatus.Closed.
 const conditionRouteProgrammed = "fleetgate.io/Programmed"
 
-// ownerProblems returns the problems of a Gateway or a ListenerSet, given its own and its listeners.
+// ownerProblems returns the problems of a Gateway or a ListenerSet by listener name. The key "" holds the problems of
+// the object itself.
 func ownerProblems(own []record.Problem, listeners []*listener) (out map[string][]record.Problem) {
 	add := func(name string, problems []record.Problem) {
 		if len(problems) == 0 {
@@ -28,7 +29,7 @@ func ownerProblems(own []record.Problem, listeners []*listener) (out map[string]
 		}
 		out[name] = problems
 	}
-	at := slices.IndexFunc(listeners, (*listener).barred)
+	at := slices.IndexFunc(listeners, (*listener).failsClosed)
 	if _, _, unresolved := summary(own, string(gatewayv1.GatewayConditionResolvedRefs)); at >= 0 && !unresolved {
 		own = append(slices.Clip(own), listeners[at].guard.problems[0]) // as in withBarred
 	}
@@ -39,7 +40,7 @@ func ownerProblems(own []record.Problem, listeners []*listener) (out map[string]
 	return out
 }
 
-// setProblems returns the problems of a ListenerSet itself, given the reason of its condition Accepted.
+// setProblems returns the problems of a ListenerSet itself, given the reason of its Accepted condition.
 func setProblems(g *gateway, set *listenerSet, reason string) []record.Problem {
 	if set.refused != nil {
 		return []record.Problem{*set.refused}
@@ -67,7 +68,7 @@ func (g *gateway) causeOf(set *listenerSet, listener string) record.Cause {
 	return record.Cause{Kind: kind, Namespace: k.Namespace, Name: k.Name, Part: listener}
 }
 
-// refusedParent returns the problem of a parentRef that names a ListenerSet which its Gateway refuses, or none.
+// refusedParent returns a problem if a parentRef names a ListenerSet that its Gateway refuses, and nil otherwise.
 func (g *gateway) refusedParent(o outcome) []record.Problem {
 	set, _ := g.owner(g.key.Cluster, *o.parent)
 	if set == nil || set.refused == nil {
@@ -77,13 +78,14 @@ func (g *gateway) refusedParent(o outcome) []record.Problem {
 		Message: o.message, Code: record.CodeParentNotAccepted, Cause: g.causeOf(set, "")}}
 }
 
-// routeClosed returns a problem for which the listeners of a route deny its requests.
-func routeClosed(reason, message string) record.Problem {
+// routeDeniedProblem returns the problem of a route whose listeners deny its requests.
+func routeDeniedProblem(reason, message string) record.Problem {
 	return record.Problem{Condition: conditionRouteProgrammed, Reason: reason, Message: message, Rule: -1}
 }
 
-// limited returns the notice that another setting limits a field of a rule, or of a policy if that is not nil.
-func limited(rule int, field string, policy *record.Object, message string) record.Problem {
+// limitedSettingNotice returns the notice that another setting limits the effect of a field. The field belongs to the
+// policy if policy is not nil, and otherwise to the rule.
+func limitedSettingNotice(rule int, field string, policy *record.Object, message string) record.Problem {
 	p := record.Limited(rule, message)
 	p.Field = field
 	if policy != nil {
@@ -98,7 +100,7 @@ func missingSecret(k record.Key) record.Problem {
 	return p.CausedBy(record.CodeReferentNotFound, record.Cause{Kind: "Secret", Namespace: k.Namespace, Name: k.Name})
 }
 
-// causedByBackend returns a problem with the code and the cause of a backend's own problem, if the backend has one.
+// causedByBackend returns p with the code and the cause of the backend's own problem, if the backend has a problem.
 func causedByBackend(p record.Problem, b *record.Backend) record.Problem {
 	if b.Problem == nil {
 		return p

@@ -24,16 +24,17 @@ func (b *block) add(chains []*listenerv3.FilterChain, err error) error {
 	return err
 }
 
-// blockOf returns what a ListenerSet's listener adds to its port, and the connection managers that this names. The
-// chains of streams are blocks of their own, and plaintext listeners share the chain of their port.
+// blockOf returns the filter chains that a ListenerSet's listener adds to its port, and the connection managers that
+// the chains refer to. The block is empty for L4 listeners, whose chains are separate blocks, and for plaintext
+// listeners, which share their port's chain.
 func (g *gateway) blockOf(l *listener) (b block, managers []resource.Resource, err error) {
 	b = block{index: l.set.live.Index, parts: map[string]string{l.set.part: l.set.live.form}}
 	switch l.Protocol {
 	case protocolEastWest:
-		err = b.add(g.entranceChains())
+		err = b.add(g.eastWestChains())
 	case protocolHTTPS:
-		err = b.add(g.variants(l, func(part certified, edge envoy.Edge, trusted bool) (*listenerv3.FilterChain, error) {
-			m, err := g.manager(l, edge, trusted)
+		err = b.add(g.buildChains(l, func(part certified, edge envoy.Edge, trusted bool) (*listenerv3.FilterChain, error) {
+			m, err := g.managerResource(l, edge, trusted)
 			if err != nil {
 				return nil, err
 			}
@@ -46,16 +47,16 @@ func (g *gateway) blockOf(l *listener) (b block, managers []resource.Resource, e
 	return b, managers, err
 }
 
-func (g *gateway) entranceChains() ([]*listenerv3.FilterChain, error) {
+func (g *gateway) eastWestChains() ([]*listenerv3.FilterChain, error) {
 	return envoy.EastWestChains(identityName(g.fleet), trustName(g.fleet), g.accessLog(g.config))
 }
 
 // managerKey identifies the settings of a connection manager within a Gateway.
 type managerKey struct {
-	protocol string
-	port     int32
-	trusted  bool
-	ignoring bool // offers of envoy.Upgrades
+	protocol        string
+	port            int32
+	trusted         bool
+	ignoresUpgrades bool // offers to upgrade to one of envoy.Upgrades are ignored
 }
 
 // managerSettings are the marshalled settings that the connection managers of a port share.
@@ -65,8 +66,9 @@ type managerSettings struct {
 	err   error
 }
 
-// settings returns the settings of a listener's connection manager, for connections from trusted proxies or others.
-func (g *gateway) settings(l *listener, edge envoy.Edge, trusted bool) managerSettings {
+// managerSettingsFor returns the settings of a listener's connection manager. trusted selects the settings for
+// connections from trusted proxies.
+func (g *gateway) managerSettingsFor(l *listener, edge envoy.Edge, trusted bool) managerSettings {
 	k := managerKey{l.Protocol, l.Port, trusted, g.ignoresUpgrades(l)}
 	out, known := g.managers[k]
 	if known {
@@ -82,11 +84,12 @@ func (g *gateway) settings(l *listener, edge envoy.Edge, trusted bool) managerSe
 	return out
 }
 
-// manager returns the connection manager of a ListenerSet's listener. Other settings get another name, and so drain the
-// chain as they do if it contains its manager. If Envoy replaced a manager in place, old connections would keep the old
-// settings for good, and new ones might get the manager before its routes.
-func (g *gateway) manager(l *listener, edge envoy.Edge, trusted bool) (resource.Resource, error) {
-	settings, routes := g.settings(l, edge, trusted), configName(g.fleet, l)
+// managerResource returns the connection manager of a ListenerSet's listener as an xDS resource. The name includes a
+// hash of the settings, so a change of settings drains the filter chain, just as it does for an inline manager. If
+// Envoy replaced a manager in place, old connections would keep the old settings forever, and new connections might get
+// the manager before its routes.
+func (g *gateway) managerResource(l *listener, edge envoy.Edge, trusted bool) (resource.Resource, error) {
+	settings, routes := g.managerSettingsFor(l, edge, trusted), configName(g.fleet, l)
 	if settings.err != nil {
 		return resource.Resource{}, settings.err
 	}
@@ -117,9 +120,9 @@ func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpCo
 // chainMaker makes one filter chain of a listener.
 type chainMaker func(part certified, edge envoy.Edge, trusted bool) (*listenerv3.FilterChain, error)
 
-// variants returns the filter chains of an HTTP or HTTPS listener. If there are trusted proxies, each chain is preceded
-// by one for connections from them.
-func (g *gateway) variants(l *listener, chain chainMaker) (out []*listenerv3.FilterChain, err error) {
+// buildChains returns the filter chains of an HTTP or HTTPS listener. If there are trusted proxies, each chain is
+// preceded by a variant for connections from those proxies.
+func (g *gateway) buildChains(l *listener, chain chainMaker) (out []*listenerv3.FilterChain, err error) {
 	edge := g.edge()
 	parts := []certified{{}}
 	if l.Protocol == protocolHTTPS {
@@ -143,16 +146,16 @@ func (g *gateway) variants(l *listener, chain chainMaker) (out []*listenerv3.Fil
 		if err := edge.ConfigureTLS(c); err != nil {
 			return nil, err
 		}
-		g.tieToRanges(c)
+		g.addTrustedRangesHash(c)
 	}
 	return out, nil
 }
 
-// inlineChains returns filter chains of an HTTP or HTTPS listener that contain their connection managers.
+// inlineChains returns the filter chains of an HTTP or HTTPS listener, with their connection managers inline.
 func (g *gateway) inlineChains(l *listener, scoped bool, over transport) ([]*listenerv3.FilterChain, error) {
-	return g.variants(l, func(part certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
+	return g.buildChains(l, func(part certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
 		if over == overQUIC {
-			edge.TrustedHops = 0 // its clients have bypassed these proxies
+			edge.TrustedHops = 0 // QUIC clients bypass the trusted proxies.
 		}
 		hcm, err := g.connectionManager(l, edge)
 		if err == nil && scoped {
@@ -170,10 +173,11 @@ func (g *gateway) inlineChains(l *listener, scoped bool, over transport) ([]*lis
 	})
 }
 
-// trialChains returns chains with the settings that the connection managers of a port's tenants have.
+// trialChains returns dummy filter chains that inline the connection manager settings of a port's ListenerSets. If the
+// settings are invalid, Envoy then rejects the whole listener. See envoy.TrialChain.
 func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
 	l := &listener{Listener: &record.Listener{Protocol: protocolHTTPS, Port: p.number}, port: p}
-	return g.variants(l, func(_ certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
+	return g.buildChains(l, func(_ certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
 		hcm, err := g.connectionManager(l, edge)
 		if err != nil {
 			return nil, err
@@ -182,8 +186,9 @@ func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
 	})
 }
 
-// addInline adds the chains that an HTTP or HTTPS listener has in a form of its port.
-func (g *gateway) addInline(b *block, l *listener, t resource.Type, over transport) error {
+// addInlineChains adds the filter chains of an HTTP or HTTPS listener to b. t is the form of the port's Envoy listener
+// that the chains are for.
+func (g *gateway) addInlineChains(b *block, l *listener, t resource.Type, over transport) error {
 	scoped := l.scopable() && (t == resource.ScopedListener || g.forms == onlyScoped)
 	if !scoped {
 		b.uses = append(b.uses, configName(g.fleet, l))
@@ -198,9 +203,9 @@ func (g *gateway) addInline(b *block, l *listener, t resource.Type, over transpo
 	return b.add(chains, err)
 }
 
-// check returns why Envoy would reject a listener, nil = it would not.
+// check returns the reason why Envoy would reject a listener, or nil.
 func (g *gateway) check(l *listener) error {
-	if _, _, err := g.around(l.port, l.kind()); err != nil {
+	if _, _, err := g.listenerHeadAndTail(l.port, l.protocolFamily()); err != nil {
 		return err
 	}
 	switch {
@@ -210,7 +215,7 @@ func (g *gateway) check(l *listener) error {
 		_, err := g.streamBlock(g.newStream(l, domain(l.hostname)))
 		return err
 	case l.Protocol == protocolHTTP:
-		return g.settings(l, g.edge(), true).err
+		return g.managerSettingsFor(l, g.edge(), true).err
 	case l.set != nil:
 		b, managers, err := g.blockOf(l)
 		if err == nil {
@@ -218,7 +223,7 @@ func (g *gateway) check(l *listener) error {
 		}
 		return err
 	case l.Protocol == protocolEastWest:
-		return new(block).add(g.entranceChains())
+		return new(block).add(g.eastWestChains())
 	}
 	return new(block).add(g.inlineChains(l, false, overTCP))
 }

@@ -12,14 +12,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// ownerChecks are the checks that a listener has from its Gateway, or from its ListenerSet.
+// ownerChecks holds the auth checks that a listener gets from one owner: its Gateway or its ListenerSet.
 type ownerChecks struct {
-	forged []string // the headers that are removed first
-	checks []headerplan.Check
+	stripHeaders []string // client-supplied headers that are removed before the checks
+	checks       []headerplan.Check
 }
 
-// addOwner fills the checks of one owner, and returns their stages. The first begins by removing forged headers.
-func (g *listenerFilters) addOwner(o *ownerChecks, policies []*record.Attached, own *record.Filters) (stages [][]byte) {
+// addOwnerChecks fills o with the auth checks of one owner, and returns their filter configurations. The first filter
+// begins by removing the identity headers that a client could forge.
+func (g *listenerFilters) addOwnerChecks(o *ownerChecks, policies []*record.Attached,
+	own *record.Filters) (stages [][]byte) {
 	var claimed []string
 	for _, a := range policies {
 		if a.Guard.Reports && g.crowded {
@@ -30,47 +32,49 @@ func (g *listenerFilters) addOwner(o *ownerChecks, policies []*record.Attached, 
 		}
 		removed, checks := splitStages(a.Guard)
 		stages, g.refs = append(stages, checks...), append(g.refs, a.Guard.Refs...)
-		o.checks, claimed = append(o.checks, checkOf(a)), slices.Concat(claimed, removed, checkOf(a).Identities())
+		o.checks = append(o.checks, headerCheckOf(a))
+		claimed = slices.Concat(claimed, removed, headerCheckOf(a).IdentityHeaders())
 	}
 	for i := 0; own != nil && i < len(own.Run); i++ {
-		check := filterkind.CheckIn(slotOf(own.Run[i].Config))
+		check := filterkind.CheckInSlot(decodeSlot(own.Run[i].Config))
 		stages, g.refs = append(stages, own.Run[i].Config), append(g.refs, own.Run[i].Backend)
-		o.checks, claimed = append(o.checks, check), append(claimed, check.Identities()...)
+		o.checks, claimed = append(o.checks, check), append(claimed, check.IdentityHeaders()...)
 	}
-	o.forged = headerplan.Spare(headerplan.Forged(claimed, o.checks), g.checks)
+	o.stripHeaders = headerplan.ExceptSetBy(headerplan.HeadersToRemove(claimed, o.checks), g.checks)
 	g.checks = append(g.checks, o.checks...)
-	if len(o.forged) == 0 {
+	if len(o.stripHeaders) == 0 {
 		return stages
 	}
-	return g.removeFirst(stages, o.forged)
+	return g.prependHeaderRemoval(stages, o.stripHeaders)
 }
 
-// removeFirst returns stages that begin with the removal of headers.
-func (g *listenerFilters) removeFirst(stages [][]byte, names []string) [][]byte {
+// prependHeaderRemoval changes stages so that the first stage begins by removing the named headers.
+func (g *listenerFilters) prependHeaderRemoval(stages [][]byte, names []string) [][]byte {
 	var first *anypb.Any
 	if len(stages) > 0 {
-		first, stages = slotOf(stages[0]), stages[1:]
+		first, stages = decodeSlot(stages[0]), stages[1:]
 	}
 	var stage []byte
-	first, err := headerplan.RemoveFirst(first, names)
+	first, err := headerplan.PrependRemoval(first, names)
 	if err == nil {
 		stage, err = envoy.Marshal(first)
 	}
 	if err != nil {
-		g.close(notEnforced("nobody may enter, because forged headers cannot be removed: " + err.Error()))
+		g.close(notEnforcedProblem("nobody may enter, because forged headers cannot be removed: " + err.Error()))
 	}
 	return slices.Insert(stages, 0, stage)
 }
 
-func checkOf(a *record.Attached) headerplan.Check {
-	out := headerplan.OfPolicy(a.Policy.Name, a.Guard.Headers)
-	out.Policy, out.Reports = a.Policy, a.Guard.Reports
+func headerCheckOf(a *record.Attached) headerplan.Check {
+	out := headerplan.PolicyCheck(a.Policy.Name, a.Guard.Headers)
+	out.Policy, out.ReportOnly = a.Policy, a.Guard.Reports
 	out.Skippable = len(a.Guard.Anonymous) > 0 || hasField(*a, "satisfy")
 	return out
 }
 
-// slotOf unmarshals the configuration of a slot. One that cannot be read is empty, and Envoy would reject it.
-func slotOf(stage []byte) *anypb.Any {
+// decodeSlot unmarshals the configuration of a filter slot. It returns an empty Any for an unreadable configuration,
+// which Envoy would reject.
+func decodeSlot(stage []byte) *anypb.Any {
 	out := new(anypb.Any)
 	if proto.Unmarshal(stage, out) != nil {
 		out.Reset()
@@ -78,7 +82,8 @@ func slotOf(stage []byte) *anypb.Any {
 	return out
 }
 
-// splitStages returns the headers that a listener's policy removes in a first stage, and its other stages.
+// splitStages splits the stages of a listener's policy. It returns the headers that an initial removal stage removes,
+// if there is one, and the remaining stages.
 func splitStages(g *record.Guard) (removed []string, checks [][]byte) {
 	n := g.Steps
 	if g.Quota {
@@ -87,5 +92,5 @@ func splitStages(g *record.Guard) (removed []string, checks [][]byte) {
 	if len(g.Stages) <= n {
 		return nil, g.Stages
 	}
-	return headerplan.RemovedInSlot(slotOf(g.Stages[0])), g.Stages[1:]
+	return headerplan.RemovedInSlot(decodeSlot(g.Stages[0])), g.Stages[1:]
 }

@@ -11,20 +11,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Whatever restricts access claims its requests before its validity is judged, so that they never fall to a laxer
-// neighbour. A listener claims its hostname, and a route the requests of its matches. A claim takes nothing that its
-// object could not have if it were valid.
+// An object that restricts access reserves its requests even if it is invalid, so that they never reach a less
+// restrictive listener or route. A listener reserves its hostname, and a route reserves its matches. The code calls a
+// reservation a claim. A reservation never covers more than the object would serve if it were valid.
 
 // applies reports whether the Gateway follows the rules that a format level introduced.
 func (g *gateway) applies(level int) bool { return g.record.Level >= level }
 
-// claims reports whether a listener keeps its hostname while it is not valid. From format.Claims on, all do, because
-// the restriction may also be in their routes.
+// claims reports whether a listener reserves its hostname while it is invalid. From format.Claims on, every listener
+// does, because the access restriction may also be in its routes.
 func (g *gateway) claims(l *listener) bool {
-	if g.applies(format.Claims) || l.port.clients != nil || g.liveOf(l.set).restricts(l.Listener) {
+	if g.applies(format.Claims) || l.port.clients != nil || g.liveOf(l.set).restrictsListener(l.Listener) {
 		return true
 	}
-	return l.set != nil && g.live.restricts(&record.Listener{})
+	return l.set != nil && g.live.restrictsListener(&record.Listener{})
 }
 
 // liveOf returns the content of a ListenerSet, or of the Gateway if set is nil.
@@ -35,14 +35,14 @@ func (g *gateway) liveOf(set *listenerSet) live {
 	return set.live
 }
 
-// holds reports whether the listener keeps its hostname from wider ones.
-func (l *listener) holds() bool { return l.valid() || l.claims }
+// holdsHostname reports whether the listener keeps less specific listeners from serving its hostname.
+func (l *listener) holdsHostname() bool { return l.valid() || l.claims }
 
-func (l *listener) claimsHostOf(other *listener) bool {
+func (l *listener) reservesHostOf(other *listener) bool {
 	return l.claims && l.hostname == other.hostname
 }
 
-// listeners returns those in the content of a Gateway or ListenerSet, which may be nil.
+// listeners returns the listeners in the content of a Gateway or ListenerSet. d may be nil.
 func (d *decoded) listeners() []record.Listener {
 	if d == nil {
 		return nil
@@ -50,8 +50,8 @@ func (d *decoded) listeners() []record.Listener {
 	return record.AsGateway(d.value).Listeners
 }
 
-// validation returns what the content of a Gateway says about the clients of a port, nil = nothing.
-func (d *decoded) validation(port int32) *record.ClientValidation {
+// clientValidation returns a Gateway's client certificate validation for a port, or nil if there is none.
+func (d *decoded) clientValidation(port int32) *record.ClientValidation {
 	if d != nil {
 		if r, ok := d.value.(*record.Gateway); ok {
 			return validationOf(r.Frontend, port)
@@ -60,58 +60,60 @@ func (d *decoded) validation(port int32) *record.ClientValidation {
 	return nil
 }
 
-// restricts reports whether the content of a Gateway or ListenerSet restricts access to one of its listeners.
-func (d *decoded) restricts(l *record.Listener) bool {
+// restrictsListener reports whether the content of a Gateway or ListenerSet restricts access to one of its listeners.
+func (d *decoded) restrictsListener(l *record.Listener) bool {
 	access, policies := protectionOf(d)
-	return l.Filters != nil || access == record.ReasonNotEnforced || d.validation(l.Port) != nil ||
+	return l.Filters != nil || access == record.ReasonNotEnforced || d.clientValidation(l.Port) != nil ||
 		slices.ContainsFunc(record.GuardsOf(policies, l.Name), (*record.Attached).Restricts) ||
 		slices.ContainsFunc(l.Problems, func(p record.Problem) bool {
-			return p.Reason == "InvalidListenerFilter" || p.Reason == "InvalidPolicy" // they replace its Filters
+			return p.Reason == "InvalidListenerFilter" || p.Reason == "InvalidPolicy" // these problems replace Filters
 		})
 }
 
-// lacksClaims reports whether an earlier content, which may be nil, can leave requests open that the newest one
-// restricts. For listeners, lags has the details.
+// lacksClaims reports whether an earlier content d, which may be nil, can allow requests that the newest content
+// restricts. For listeners, hasStaleRestrictions makes the detailed check.
 func (d *decoded) lacksClaims(newest *decoded) bool {
 	switch r := newest.value.(type) {
 	case *record.Route:
-		return d != nil && newest.err == nil && restrict.Lacks(d.route(), r)
+		return d != nil && newest.err == nil && restrict.LacksRestrictions(d.route(), r)
 	case *record.Gateway, *record.ListenerSet:
 		return newest.err == nil
 	}
 	return false
 }
 
-func samePlace(a, b *record.Listener) bool {
+func samePortAndHost(a, b *record.Listener) bool {
 	return a.Port == b.Port && a.Hostname == b.Hostname && (a.Protocol == protocolUDP) == (b.Protocol == protocolUDP)
 }
 
-// lags reports whether the newest version of a listener's owner, which is not served, restricts its requests otherwise.
-func (g *gateway) lags(l *listener) bool {
-	if want := g.live.stricter.validation(l.Port); want != nil && l.Protocol == protocolHTTPS && g.live.rejected &&
-		!reflect.DeepEqual(want, g.live.validation(l.Port)) {
+// hasStaleRestrictions reports whether the listener's owner has a newer version that is not served and that restricts
+// the listener's requests differently.
+func (g *gateway) hasStaleRestrictions(l *listener) bool {
+	if want := g.live.stricter.clientValidation(l.Port); want != nil && l.Protocol == protocolHTTPS && g.live.rejected &&
+		!reflect.DeepEqual(want, g.live.clientValidation(l.Port)) {
 		return true
 	}
 	owner := g.liveOf(l.set)
 	return owner.rejected && slices.ContainsFunc(owner.stricter.listeners(), func(m record.Listener) bool {
 		guards := record.GuardsOf(policiesOf(owner.stricter), m.Name)
-		return samePlace(&m, l.Listener) && owner.stricter.restricts(&m) &&
+		return samePortAndHost(&m, l.Listener) && owner.stricter.restrictsListener(&m) &&
 			(!reflect.DeepEqual(m.Filters, l.Filters) || !slices.Equal(m.Problems, l.Problems) ||
-				!sameGuards(guards, record.GuardsOf(policiesOf(owner.decoded), l.Name)))
+				!sameAccessPolicies(guards, record.GuardsOf(policiesOf(owner.decoded), l.Name)))
 	})
 }
 
-// withClaims adds to the listeners that are served those that only a rejected version has, if they restrict access.
+// withClaims returns the served listeners, plus a placeholder for each listener that restricts access but exists only
+// in a rejected version. The placeholder reserves the hostname.
 func (l live) withClaims(served []record.Listener) []record.Listener {
 	out := slices.Clip(served)
 	for _, m := range l.stricter.listeners() {
-		if !l.rejected || !l.stricter.restricts(&m) ||
-			slices.ContainsFunc(served, func(s record.Listener) bool { return samePlace(&m, &s) }) {
+		if !l.rejected || !l.stricter.restrictsListener(&m) ||
+			slices.ContainsFunc(served, func(s record.Listener) bool { return samePortAndHost(&m, &s) }) {
 			continue
 		}
 		name := m.Name
 		for slices.ContainsFunc(out, func(s record.Listener) bool { return s.Name == name }) {
-			name += "-new" // the status has one entry for each name
+			name += "-new" // Listener names must be unique in the status.
 		}
 		out = append(out, record.Listener{Name: name, Hostname: m.Hostname, Port: m.Port, Protocol: m.Protocol,
 			Filters: &record.Filters{}, Problems: []record.Problem{{Condition: "Accepted", Reason: "UnsupportedValue",
@@ -120,16 +122,17 @@ func (l live) withClaims(served []record.Listener) []record.Listener {
 	return out
 }
 
-// unservedChain is the name of the filter chain that flushUnserved makes.
+// unservedChain is the name of the filter chain that flushUnservedChain builds.
 const unservedChain = "#unserved"
 
-// flushUnserved closes the connections for the hostnames of listeners that are not served, where a wider TLS listener
-// would forward them. A wider HTTPS listener answers 421 instead.
-func (p *port) flushUnserved() {
+// flushUnservedChain updates the filter chain that closes connections for the hostnames of unserved listeners. The
+// chain is needed only where a less specific TLS listener would otherwise forward the connections. A less specific
+// HTTPS listener responds with 421 instead.
+func (p *port) flushUnservedChain() {
 	var names []string
-	if p.serving[protocolTLS] > 0 {
+	if p.servedByProtocol[protocolTLS] > 0 {
 		for l := range p.unserved {
-			if p.holder(l.hostname) == l && p.fallsToStream(l.hostname) {
+			if p.holder(l.hostname) == l && p.fallsBackToTLS(l.hostname) {
 				names = append(names, l.hostname)
 			}
 		}
@@ -142,7 +145,7 @@ func (p *port) flushUnserved() {
 		return
 	}
 	slices.Sort(names)
-	var b block // a chain without filters closes its connections, and hostnames are valid
+	var b block // A chain without filters closes its connections. The hostnames are valid, so add cannot fail.
 	_ = b.add([]*listenerv3.FilterChain{{Name: unservedChain,
 		FilterChainMatch: &listenerv3.FilterChainMatch{ServerNames: names}}}, nil)
 	p.chains.put(unservedChain, b)
@@ -153,9 +156,9 @@ func (c *portChains) has(name string) bool {
 	return in != nil && in.blocks[name].chains > 0
 }
 
-// fallsToStream reports whether the most specific served listener above a hostname is a TLS listener.
-func (p *port) fallsToStream(hostname string) bool {
-	for w := range wider(hostname) {
+// fallsBackToTLS reports whether the most specific served listener whose wildcard covers a hostname is a TLS listener.
+func (p *port) fallsBackToTLS(hostname string) bool {
+	for w := range coveringHostnames(hostname) {
 		if l := p.holder(w); l != nil && l.served() {
 			return l.Protocol == protocolTLS
 		}
@@ -163,10 +166,11 @@ func (p *port) fallsToStream(hostname string) bool {
 	return false
 }
 
-// claimHostnames binds the claims of a route where a parent does not accept it. bound has the listeners that do.
+// claimHostnames reserves a route's matches on fallback listeners, for each parent that does not accept the route.
+// bound lists the listeners that do accept it.
 func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*listener, space map[string]string) {
 	for i := 0; a.gateway.applies(format.Claims) && i < len(a.outcomes); i++ {
-		all := a.gateway.astray(k, r, a.outcomes[i], space)
+		all := a.gateway.fallbackListeners(k, r, a.outcomes[i], space)
 		if len(all) > 0 {
 			a.outcomes[i].message += "; until then, the requests that it restricts are refused on the other listeners"
 		}
@@ -179,10 +183,11 @@ func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*list
 	}
 }
 
-// astray returns the listeners that a parentRef may be meant for if it leads to none, as after a listener was renamed:
-// those that would accept the route without its sectionName and port. It returns none for a route that does not
-// restrict access, or that has no hostnames and so says too little about its listener.
-func (g *gateway) astray(k record.Key, r *record.Route, o outcome, space map[string]string) []*listener {
+// fallbackListeners returns the listeners that a parentRef may have meant if it selects no listener, for example after
+// a listener was renamed. They are the listeners that would accept the route if the parentRef had no sectionName and no
+// port. It returns nil for a route that does not restrict access. It also returns nil for a route without hostnames,
+// which gives too little information about its intended listener.
+func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome, space map[string]string) []*listener {
 	if len(o.taken) > 0 || len(r.Hostnames) == 0 || !restrict.Any(r) {
 		return nil
 	}
@@ -193,7 +198,8 @@ func (g *gateway) astray(k record.Key, r *record.Route, o outcome, space map[str
 	return all
 }
 
-// claimOnly returns the Envoy route of a match's claim, and false if it has none.
+// claimOnly returns the marshalled Envoy route that reserves a match by responding with 500. It returns false if the
+// match does not restrict access.
 func claimOnly(m *record.Match) ([]byte, bool) {
 	if !restrict.Restricts(m) {
 		return nil, false
@@ -201,7 +207,8 @@ func claimOnly(m *record.Match) ([]byte, bool) {
 	return restrict.Close(m).Bytes, true
 }
 
-// through returns the route as a binding to a stream serves it.
+// through returns the route as an L4 binding serves it. If the binding is only a reservation, the route closes its
+// connections.
 func (s *served) through(b binding) *served {
 	if !b.claims {
 		return s

@@ -12,8 +12,8 @@ import (
 // endpointFields are the backend fields of a TrafficPolicy that choose among endpoints.
 var endpointFields = []string{record.FieldHealthCheck, record.FieldOutliers, record.FieldLoadBalancing}
 
-// viaClusterIP reports whether proxies connect to the cluster IP of a backend's Service.
-func (b routeBackend) viaClusterIP() bool {
+// usesClusterIP reports whether proxies connect to the cluster IP of a backend's Service.
+func (b routeBackend) usesClusterIP() bool {
 	return slices.ContainsFunc(b.Policies, func(a record.Attached) bool {
 		return slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
 			return s.Field == record.FieldSendTo && s.Enabled()
@@ -21,9 +21,10 @@ func (b routeBackend) viaClusterIP() bool {
 	})
 }
 
-// withoutEndpoints reports the settings of a rule that cannot choose a pod, because a cluster IP is the only endpoint.
-func (m meeting) withoutEndpoints(rule int, b routeBackend) (out []record.Problem) {
-	if !b.viaClusterIP() {
+// clusterIPNotices returns a notice for each setting of a rule that cannot choose a pod, because the cluster IP is the
+// backend's only endpoint.
+func (m routeOnGateway) clusterIPNotices(rule int, b routeBackend) (out []record.Problem) {
+	if !b.usesClusterIP() {
 		return nil
 	}
 	add := func(field string, policy *record.Object) {
@@ -31,8 +32,9 @@ func (m meeting) withoutEndpoints(rule int, b routeBackend) (out []record.Proble
 		if policy != nil {
 			setting += " of TrafficPolicy " + policy.Name
 		}
-		out = append(out, limited(rule, field, policy, fmt.Sprintf("%s cannot tell the pods of %s apart, because "+
-			"proxies connect to its cluster IP: remove the setting, or set sendTo to Endpoints", setting, describe(b.key))))
+		out = append(out, limitedSettingNotice(rule, field, policy, fmt.Sprintf(
+			"%s cannot tell the pods of %s apart, because proxies connect to its cluster IP: "+
+				"remove the setting, or set sendTo to Endpoints", setting, describe(b.key))))
 	}
 	for _, c := range m.gateway.chosenSettings(b.key, b.Backend, false) {
 		if len(c.Cluster) > 0 && slices.Contains(endpointFields, c.Field) {

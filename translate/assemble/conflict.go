@@ -9,45 +9,47 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// findConflicts marks those listeners of a Gateway or of one ListenerSet that are not distinct. According to Gateway
-// API v1.7, if listeners of the same Gateway or ListenerSet conflict, none of them is accepted. If listeners of
-// different owners conflict, those of the Gateway win over those of its ListenerSets, and those of an older ListenerSet
-// over those of a newer one. So the listeners that precede these must have entered their ports. A listener that lost to
-// an earlier one no longer conflicts with others of its own ListenerSet. Listeners with unsupported protocols are
-// ignored. A listener that claims its hostname counts for that hostname even if it is not valid.
+// findConflicts marks the listeners of one owner, a Gateway or a ListenerSet, that conflict with other listeners. It
+// follows Gateway API v1.7. If listeners of the same owner conflict, none of them is accepted. If listeners of
+// different owners conflict, the Gateway wins over its ListenerSets, and an older ListenerSet wins over a newer
+// ListenerSet. So all listeners with higher precedence must already have been added to their ports.
+//
+// A listener that has lost to an earlier listener no longer conflicts with the other listeners of its own ListenerSet.
+// Listeners with unsupported protocols are ignored. A listener that reserves its hostname takes part in conflicts over
+// that hostname even if it is invalid.
 func findConflicts(own []*listener) {
 	for _, l := range own {
 		l.eligible = l.valid()
-		l.conflict = worstConflict(l, l.rivals())
+		l.conflict = worstConflict(l, l.conflictCandidates())
 	}
-	standing := filter(own, (*listener).valid)
-	for _, l := range standing {
-		l.conflict = worstConflict(l, append(slices.Clip(standing),
-			filter(own, func(m *listener) bool { return !m.eligible && m.claimsHostOf(l) })...))
+	remaining := filter(own, (*listener).valid)
+	for _, l := range remaining {
+		l.conflict = worstConflict(l, append(slices.Clip(remaining),
+			filter(own, func(m *listener) bool { return !m.eligible && m.reservesHostOf(l) })...))
 	}
 	for _, l := range own {
-		l.obeyElection()
+		l.checkPortProtocol()
 		l.contends = l.valid()
 	}
 }
 
-// rivals returns the earlier listeners that a listener may conflict with: the one that has its hostname, and the first
-// of the port, which stands for the protocol of all.
-func (l *listener) rivals() []*listener {
+// conflictCandidates returns the earlier listeners that a listener may conflict with: the listener that has the same
+// hostname, and the port's first listener, which determines the port's protocol.
+func (l *listener) conflictCandidates() []*listener {
 	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.first), func(m *listener) bool {
-		return m != nil && (m.contends || m.claimsHostOf(l)) && comparePrecedence(m, l) < 0
+		return m != nil && (m.contends || m.reservesHostOf(l)) && comparePrecedence(m, l) < 0
 	})
 }
 
-// worstConflict returns the conflict of a with the others, nil = none. It prefers a protocol conflict to a hostname
-// conflict.
+// worstConflict returns the conflict between a and the other listeners, or nil if there is none. It prefers a protocol
+// conflict to a hostname conflict.
 func worstConflict(a *listener, others []*listener) *record.Problem {
 	var worst *record.Problem
 	for _, b := range others {
 		if a == b || a.port != b.port || !a.eligible {
 			continue
 		}
-		if p := conflict(a, b); p != nil &&
+		if p := conflictBetween(a, b); p != nil &&
 			(worst == nil || p.Reason == string(gatewayv1.ListenerReasonProtocolConflict)) {
 			worst = p
 		}
@@ -55,7 +57,7 @@ func worstConflict(a *listener, others []*listener) *record.Problem {
 	return worst
 }
 
-func conflict(a, b *listener) *record.Problem {
+func conflictBetween(a, b *listener) *record.Problem {
 	p := &record.Problem{Condition: string(gatewayv1.ListenerConditionConflicted), Rule: -1}
 	switch {
 	case a.tls() && b.tls() && a.hostname != b.hostname:
@@ -74,7 +76,8 @@ func conflict(a, b *listener) *record.Problem {
 	return p
 }
 
-// nameFor names a listener in the status of another one. It does not tell one tenant the namespace of another.
+// nameFor returns how the status of the other listener refers to l. It never reveals one tenant's namespace to another
+// tenant.
 func (l *listener) nameFor(other *listener) string {
 	switch l.set {
 	case other.set:
@@ -85,8 +88,9 @@ func (l *listener) nameFor(other *listener) string {
 	return fmt.Sprintf("listener %q of an older ListenerSet", l.Name)
 }
 
-// kind is the same for listeners that can share a port.
-func (l *listener) kind() string {
+// protocolFamily returns the listener's protocol, with HTTPS counted as TLS. Listeners of the same family can share a
+// port.
+func (l *listener) protocolFamily() string {
 	if l.tls() {
 		return protocolTLS
 	}

@@ -8,16 +8,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Records is a copy of records of a State, which no later change affects. It shares their decoded contents.
+// Records is a snapshot of some records of a State. Later changes to the State do not affect it. It shares the decoded
+// contents with the State.
 type Records struct {
 	config  Config
 	changes map[record.Key]Change
 	drains  map[string]record.Drain
-	excerpt bool // They have too few hosts to tell whether routes are divided.
+	// isExcerpt means that the records cover too few hosts to decide whether a Gateway uses scoped routes.
+	isExcerpt bool
 }
 
-// Copy returns the records that a change in a cluster can affect, and those that they depend on: its own, and
-// those of the clusters that export or import a Service. For the cluster "", it returns all.
+// Copy returns the records that a change in a cluster can affect, and the records that they depend on. These are the
+// records of the cluster itself and of all clusters that export or import a Service. If cluster is empty, Copy returns
+// all records.
 func (s *State) Copy(cluster string) Records {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -39,7 +42,7 @@ func (s *State) Copy(cluster string) Records {
 	return out
 }
 
-// Hash returns the hash of the newest content of a record, "" = there is no such record.
+// Hash returns the hash of a record's newest content, or "" if the record does not exist.
 func (s *State) Hash(k record.Key) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -49,10 +52,10 @@ func (s *State) Hash(k record.Key) string {
 	return ""
 }
 
-// EachKey is like Keys, but copies nothing. The loop must not call the State.
+// EachKey is like Keys, but copies nothing. The loop body must not call methods of the State.
 func (s *State) EachKey() iter.Seq[record.Key] {
 	return func(yield func(record.Key) bool) {
-		for e := range s.scan() {
+		for e := range s.scanEntries() {
 			if !yield(e.key) {
 				return
 			}
@@ -66,7 +69,7 @@ func (r Records) Keys() iter.Seq[record.Key] { return maps.Keys(r.changes) }
 // Len returns the number of records.
 func (r Records) Len() int { return len(r.changes) }
 
-// Hash returns the hash of the newest content of a record, "" = there is no such record.
+// Hash returns the hash of a record's newest content, or "" if the record does not exist.
 func (r Records) Hash(k record.Key) string {
 	if c, ok := r.changes[k]; ok {
 		return c.Cur.Hash
@@ -74,7 +77,7 @@ func (r Records) Hash(k record.Key) string {
 	return ""
 }
 
-// Assemble returns a State of the records, in which some have a newer content, or are deleted if that is nil.
+// Assemble builds a State from the records, with the contents in newer applied. A nil content deletes its record.
 func (r Records) Assemble(newer map[record.Key]*record.Content) *State {
 	changes := make([]Change, 0, len(r.changes)+len(newer))
 	for k, c := range r.changes {
@@ -90,7 +93,7 @@ func (r Records) Assemble(newer map[record.Key]*record.Content) *State {
 	}
 	s := New(r.config)
 	s.drains = r.drains
-	if r.excerpt {
+	if r.isExcerpt {
 		s.scopedFrom, s.config.KeepsScopes = math.MaxInt, nil
 	}
 	s.Apply(changes)

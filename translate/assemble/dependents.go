@@ -11,8 +11,8 @@ import (
 // The queries in this file return many records. They hold the lock only while they copy keys, and sort afterwards, so
 // that they do not hold up Apply.
 
-// Dependents returns the records whose status may depend on the proxies of a Gateway, in no order: its own, those of
-// its ListenerSets and routes, and the policies of its cluster.
+// Dependents returns, in no particular order, the records whose status may depend on the proxies of a Gateway: the
+// Gateway itself, its ListenerSets and routes, and the policies of its cluster.
 func (s *State) Dependents(gateway record.Key) []record.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -26,26 +26,26 @@ func (s *State) Dependents(gateway record.Key) []record.Key {
 	return out
 }
 
-// NewestObjects returns the records of all objects that have a status, the one that changed last first. It may miss
-// objects that are created meanwhile.
+// NewestObjects returns the keys of all objects that have a status, most recently changed first. It may miss objects
+// that are created during the call.
 func (s *State) NewestObjects() []record.Key {
-	var all []changed
-	for e := range s.scan() {
+	var all []changedObject
+	for e := range s.scanEntries() {
 		if hasStatus(e.key.Kind) {
-			all = append(all, changed{&e.key, e.cur.Index})
+			all = append(all, changedObject{&e.key, e.cur.Index})
 		}
 	}
 	return newestFirst(all)
 }
 
-// NewestObjectsIn is NewestObjects for one member cluster.
+// NewestObjectsIn is like NewestObjects, but for one member cluster.
 func (s *State) NewestObjectsIn(cluster string) []record.Key {
-	var all []changed
-	for keys := range slices.Chunk(s.ObjectsIn(cluster), 1024) { // A change must not wait for all of them.
+	var all []changedObject
+	for keys := range slices.Chunk(s.ObjectsIn(cluster), 1024) { // Lock per chunk, so that Apply is not blocked.
 		s.mu.RLock()
 		for _, k := range keys {
 			if e := s.entries[k]; e != nil {
-				all = append(all, changed{&e.key, e.cur.Index})
+				all = append(all, changedObject{&e.key, e.cur.Index})
 			}
 		}
 		s.mu.RUnlock()
@@ -53,14 +53,14 @@ func (s *State) NewestObjectsIn(cluster string) []record.Key {
 	return newestFirst(all)
 }
 
-// changed is an object with the index of its last change.
-type changed struct {
+// changedObject is an object's key with the index of its last change.
+type changedObject struct {
 	key   *record.Key
 	index uint64
 }
 
-func newestFirst(all []changed) []record.Key {
-	slices.SortFunc(all, func(a, b changed) int { return cmp.Compare(b.index, a.index) })
+func newestFirst(all []changedObject) []record.Key {
+	slices.SortFunc(all, func(a, b changedObject) int { return cmp.Compare(b.index, a.index) })
 	out := make([]record.Key, len(all))
 	for i, o := range all {
 		out[i] = *o.key
@@ -68,9 +68,10 @@ func newestFirst(all []changed) []record.Key {
 	return out
 }
 
-// SortedKeys returns the keys of all records of some kinds, sorted. It may miss records that are created meanwhile.
+// SortedKeys returns the sorted keys of all records of the given kinds. It may miss records that are created during the
+// call.
 func (s *State) SortedKeys(kinds ...record.Kind) (out []record.Key) {
-	for e := range s.scan() {
+	for e := range s.scanEntries() {
 		if slices.Contains(kinds, e.key.Kind) {
 			out = append(out, e.key)
 		}
@@ -79,12 +80,12 @@ func (s *State) SortedKeys(kinds ...record.Kind) (out []record.Key) {
 	return slices.Compact(out)
 }
 
-// scanAtOnce is the number of records after which scan lets Apply run.
-const scanAtOnce = 1024
+// scanBatchSize is the number of records after which scanEntries releases the lock to let Apply run.
+const scanBatchSize = 1024
 
-// scan iterates over the records with the read lock held, but releases it in between. As with any map that changes
-// during an iteration, it yields each record that exists all the time exactly once.
-func (s *State) scan() iter.Seq[*entry] {
+// scanEntries iterates over the records with the read lock held, but releases the lock between batches. As with any map
+// that changes during iteration, each record that exists throughout is yielded exactly once.
+func (s *State) scanEntries() iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		s.mu.RLock()
 		defer s.mu.RUnlock()
@@ -94,7 +95,7 @@ func (s *State) scan() iter.Seq[*entry] {
 				return
 			}
 			n++
-			if n%scanAtOnce == 0 {
+			if n%scanBatchSize == 0 {
 				s.mu.RUnlock()
 				s.mu.RLock()
 			}

@@ -11,22 +11,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// DNSHost is a hostname that a route has on one listener of a Gateway that takes part in DNS.
+// DNSHost is a hostname that a route has on one listener of a Gateway with DNS enabled.
 type DNSHost struct {
 	Name   string
 	Fleet  string
 	Parent record.Parent
-	Index  uint64 // Index is that of the last change of the route, the listener or its certificates.
+	Index  uint64 // Index is the log index of the last change to the route, the listener or its certificates.
 	Served bool   // Served means that the listener accepts connections.
-	Broken bool   // Broken means that the route only answers with errors.
+	Broken bool   // Broken means that the route responds only with errors.
 	// Reason and Message say why no further clients should be sent to the Gateway for this hostname. They may be empty.
 	Reason, Message string
 }
 
-// Ref returns the parentRef as the status of the route has it.
+// Ref returns the parentRef in the form that the route's status uses.
 func (h DNSHost) Ref() gatewayv1.ParentReference { return reference(h.Parent) }
 
-// DNSHosts returns the hostnames of the served version of a route, on the Gateways that take part in DNS.
+// DNSHosts returns the hostnames of the served version of a route, on the Gateways with DNS enabled.
 func (s *State) DNSHosts(route record.Key) (out []DNSHost) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -60,7 +60,7 @@ func (s *State) dnsHostsOn(r *routeState, g *gateway, o outcome, l *listener) (o
 			Broken: !l.forwards() || served.degraded || o.reason != gatewayv1.RouteReasonAccepted}
 		h.Reason, h.Message, _ = summary(g.record.Problems, record.ConditionDNS)
 		// A listener that has lost a conflict must not keep the winner out of DNS.
-		if h.Reason == "" && l.terminates() && l.valid() && !s.certifies(g, l, p.host) {
+		if h.Reason == "" && l.terminates() && l.valid() && !s.hasCertificateFor(g, l, p.host) {
 			h.Reason, h.Message = "NoCertificate", "listener "+l.id+" has no certificate for it: add one"
 		}
 		out = append(out, h)
@@ -68,9 +68,9 @@ func (s *State) dnsHostsOn(r *routeState, g *gateway, o outcome, l *listener) (o
 	return out
 }
 
-// certifies reports whether a listener has a certificate that clients accept for a hostname. A wildcard in a
+// hasCertificateFor reports whether a listener has a certificate that clients accept for a hostname. A wildcard in a
 // certificate stands for exactly one label (RFC 9525, 6.3).
-func (s *State) certifies(g *gateway, l *listener, host string) bool {
+func (s *State) hasCertificateFor(g *gateway, l *listener, host string) bool {
 	_, parent, _ := strings.Cut(host, ".")
 	return slices.ContainsFunc(l.certified, func(k record.Key) bool {
 		secret, _ := s.secretsOf(g.fleet)(k)
@@ -78,8 +78,9 @@ func (s *State) certifies(g *gateway, l *listener, host string) bool {
 	})
 }
 
-// Recertified returns the version of the certificates of a Gateway or ListenerSet that takes part in DNS, and its
-// routes unless that version is the known one. A Delta does not list these routes, although their DNSHosts may change.
+// Recertified returns the version of the certificates of a Gateway or ListenerSet with DNS enabled. If the version
+// differs from known, it also returns the object's routes. A Delta does not list these routes, although their DNSHosts
+// may have changed.
 func (s *State) Recertified(owner record.Key, known string) (version string, routes []record.Key) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// SetDrains replaces the drains of all member clusters, and returns the effects. They change only the endpoints of
-// imports. Like records, drains may arrive in any order.
+// SetDrains replaces the drains of all member clusters, and returns the resulting changes. Drains affect only the
+// endpoints of ServiceImports. Like records, drains may arrive in any order.
 func (s *State) SetDrains(all []record.Drain) Delta {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,7 +31,7 @@ func (s *State) SetDrains(all []record.Drain) Delta {
 	return d
 }
 
-// importsFrom returns the backends, in all clusters, that import a Service which a cluster exports.
+// importsFrom returns the backends, in all clusters, that import a Service from the given cluster.
 func (s *State) importsFrom(cluster string) set {
 	out := set{}
 	for export := range s.exports[cluster].All() {
@@ -42,7 +42,7 @@ func (s *State) importsFrom(cluster string) set {
 	return out
 }
 
-// Importers returns the fleets that a drain of a cluster concerns, sorted.
+// Importers returns the sorted names of the fleets that are affected when a cluster is drained.
 func (s *State) Importers(cluster string) []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -55,8 +55,8 @@ func (s *State) Importers(cluster string) []string {
 	return slices.Sorted(maps.Keys(fleets))
 }
 
-// SharesOf returns the percentage of a fleet's requests that a drained cluster should get at most, for the Envoy
-// cluster of each import.
+// SharesOf returns the highest percentage of a fleet's requests that a drained cluster should get. The result has an
+// entry for the Envoy cluster of each ServiceImport.
 func (s *State) SharesOf(cluster, fleet string) map[string]int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -75,14 +75,15 @@ func (s *State) SharesOf(cluster, fleet string) map[string]int {
 	return out
 }
 
-// OnlyIn returns what a drain of a cluster cannot move, sorted: the hostnames that no other cluster serves, and the
-// exported Services, as NAMESPACE/NAME, with a port for which no other cluster has a ready pod. Clusters that are
-// completely drained do not count as others.
+// OnlyIn returns the hostnames and Services whose traffic cannot move away when a cluster is drained. hosts lists the
+// hostnames that no other cluster serves. services lists, as NAMESPACE/NAME, the exported Services with a port for
+// which no other cluster has a ready pod. Both lists are sorted. Fully drained clusters do not count as alternatives.
 func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	other := func(k record.Key) bool { return k.Cluster != cluster && s.drains[k.Cluster].Percent < 100 }
-	here, elsewhere := s.hostsOf(func(k record.Key) bool { return k.Cluster == cluster }), s.hostsOf(other)
+	here := s.servedHostnames(func(k record.Key) bool { return k.Cluster == cluster })
+	elsewhere := s.servedHostnames(other)
 	maps.DeleteFunc(here, func(host string, _ bool) bool { return elsewhere[host] })
 	for k := range s.exports[cluster].All() {
 		for _, exports := range s.readyPorts(k) {
@@ -96,8 +97,8 @@ func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	return slices.Sorted(maps.Keys(here)), services
 }
 
-// hostsOf returns the hostnames for which some routes are served; "*" = any.
-func (s *State) hostsOf(wanted func(route record.Key) bool) map[string]bool {
+// servedHostnames returns the hostnames on which the wanted routes are served. "*" stands for any hostname.
+func (s *State) servedHostnames(wanted func(route record.Key) bool) map[string]bool {
 	out := map[string]bool{}
 	for k, r := range s.routes {
 		if !wanted(k) {
@@ -123,7 +124,7 @@ func (s *State) readyPorts(export record.Key) map[[2]string][]record.Key {
 				continue
 			}
 			if b := liveAs[record.Backend](s.entries[*p.Backend]); b == nil || !reaches(&record.Import{Stream: true}, b) {
-				continue // No kind of import uses these pods.
+				continue // No ServiceImport can use these pods.
 			}
 			v := liveAs[record.Endpoints](s.entries[endpointsKey(*p.Backend)])
 			if port := [2]string{p.Name, p.Protocol}; v != nil && !v.Terminating && envoy.HasEndpoints(v.Bytes) {

@@ -11,73 +11,76 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A port speaks one protocol. The Gateway API gives it to the first listener, so on a port that only ListenerSets use,
-// one mistake of the oldest would take all others off it. Such a port therefore elects its protocol: the one that most
-// namespaces use. In a tie, it is the customary one of the port's number, or else that of the oldest.
+// A port speaks one protocol. The Gateway API gives the port to the first listener. So on a port that only ListenerSets
+// use, a wrong protocol in the oldest ListenerSet would push all other ListenerSets off the port. Such a port therefore
+// gets the protocol that the most namespaces use. A tie goes to the well-known protocol of the port number, or else to
+// the oldest listener's protocol.
 
-// customary maps ports to the kind of listener that clients expect there.
-var customary = map[int32]string{80: protocolHTTP, 443: protocolTLS, 8443: protocolTLS}
+// wellKnownProtocols maps port numbers to the protocol family that clients expect there.
+var wellKnownProtocols = map[int32]string{80: protocolHTTP, 443: protocolTLS, 8443: protocolTLS}
 
-// ballot counts the listeners of a port by their kind.
-type ballot struct {
-	own       int // number of the Gateway's own listeners, which decide alone
-	listeners map[voter]int
-	votes     map[string]int // number of namespaces, by kind
+// protocolCounts counts the listeners of a port by protocol family.
+type protocolCounts struct {
+	gatewayListeners int // number of the Gateway's own listeners; if there are any, they decide
+	listeners        map[namespaceProtocol]int
+	namespaces       map[string]int // number of namespaces, by protocol family
 }
 
-type voter struct{ namespace, kind string }
+type namespaceProtocol struct{ namespace, family string }
 
-// count adds a listener or takes it back. It reads only its record, so that it can precede judge.
-func (b *ballot) count(l *listener, more int) {
+// count adds a listener to the counts if more is 1, and removes it if more is -1. It reads only the listener's record,
+// so it can run before the listener is validated.
+func (b *protocolCounts) count(l *listener, more int) {
 	_, _, refused := summary(l.Problems, string(gatewayv1.ListenerConditionAccepted))
 	switch {
 	case refused || !slices.Contains(protocols, l.Protocol):
 		return
 	case l.set == nil:
-		b.own += more
+		b.gatewayListeners += more
 		return
 	case b.listeners == nil:
-		b.listeners, b.votes = map[voter]int{}, map[string]int{}
+		b.listeners, b.namespaces = map[namespaceProtocol]int{}, map[string]int{}
 	}
-	v := voter{l.set.key.Namespace, l.kind()}
+	v := namespaceProtocol{l.set.key.Namespace, l.protocolFamily()}
 	before := b.listeners[v]
 	tally(b.listeners, v, more)
 	if before == 0 || b.listeners[v] == 0 {
-		tally(b.votes, v.kind, more)
+		tally(b.namespaces, v.family, more)
 	}
 }
 
-// winner returns the kind that is elected for a port, "" = that of the first listener.
-func (b *ballot) winner(port int32) string {
-	if b.own > 0 || len(b.votes) < 2 {
+// winner returns the protocol family that a port gets, or "" if the port's first listener decides.
+func (b *protocolCounts) winner(port int32) string {
+	if b.gatewayListeners > 0 || len(b.namespaces) < 2 {
 		return ""
 	}
-	counts := slices.Collect(maps.Values(b.votes))
+	counts := slices.Collect(maps.Values(b.namespaces))
 	most := slices.Max(counts)
-	if usual := customary[port]; b.votes[usual] == most {
+	if usual := wellKnownProtocols[port]; b.namespaces[usual] == most {
 		return usual
 	}
 	for _, k := range []string{protocolTLS, protocolHTTP, protocolTCP} {
-		if b.votes[k] == most && most > slices.Min(counts) {
+		if b.namespaces[k] == most && most > slices.Min(counts) {
 			return k
 		}
 	}
 	return ""
 }
 
-// elect returns the elected kinds of a Gateway whose listeners have not been judged yet, by port.
-func (g *gateway) elect(owners []*listenerSet) map[string]string {
+// choosePortProtocols returns the winning protocol family of each port of a Gateway. It runs before the listeners are
+// validated.
+func (g *gateway) choosePortProtocols(owners []*listenerSet) map[string]string {
 	if !g.applies(format.SharedPorts) {
 		return nil
 	}
-	ballots, elected := map[string]*ballot{}, map[string]string{}
+	ballots, elected := map[string]*protocolCounts{}, map[string]string{}
 	for _, owner := range owners {
 		records := g.recordsOf(owner)
 		for i := range records {
 			l := &listener{Listener: &records[i], set: owner}
 			name := l.socket(g.fleet)
 			if ballots[name] == nil {
-				ballots[name] = &ballot{}
+				ballots[name] = &protocolCounts{}
 			}
 			ballots[name].count(l, 1)
 			elected[name] = ballots[name].winner(l.Port)
@@ -86,19 +89,21 @@ func (g *gateway) elect(owners []*listenerSet) map[string]string {
 	return elected
 }
 
-// settleElection updates the elected kind of a port, and reports whether its listeners would be judged as before.
-func (g *gateway) settleElection(p *port) bool {
+// updatePortProtocol recomputes the winning protocol family of a port. It reports whether the conflicts of the port's
+// listeners stay the same.
+func (g *gateway) updatePortProtocol(p *port) bool {
 	if !g.applies(format.SharedPorts) {
 		return true
 	}
 	before := p.elected
-	p.elected = p.ballot.winner(p.number)
-	return p.elected == before || p.outvoted == 0 && (p.elected == "" || p.first != nil && p.first.kind() == p.elected)
+	p.elected = p.protocolUsage.winner(p.number)
+	return p.elected == before ||
+		p.numWrongProtocol == 0 && (p.elected == "" || p.first != nil && p.first.protocolFamily() == p.elected)
 }
 
-// obeyElection gives a listener a conflict if its port is for another kind.
-func (l *listener) obeyElection() {
-	if !l.valid() || l.port.elected == "" || l.port.elected == l.kind() {
+// checkPortProtocol marks a listener as conflicted if another protocol family has won its port.
+func (l *listener) checkPortProtocol() {
+	if !l.valid() || l.port.elected == "" || l.port.elected == l.protocolFamily() {
 		return
 	}
 	name := l.port.elected

@@ -11,18 +11,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Enforcement is what the proxies of a Gateway must have accepted to enforce a policy.
+// Enforcement describes the configuration that a Gateway's proxies must have accepted before a policy is enforced.
 type Enforcement struct {
-	Index uint64       // highest index of the targets' live contents, and of what these refer to
-	Parts []record.Key // the records whose rejection counts; at least one
+	Index uint64       // highest index of the targets' live contents, and of the records that they refer to
+	Parts []record.Key // the records that proxies must not have rejected; never empty
 
-	hidden string // why the policy may get wrong addresses if Fleetgate runs the fleet: see PolicyStatus.Behind
+	// whyIPHidden explains why the policy may see wrong client addresses if Fleetgate runs the fleet. See
+	// PolicyStatus.Behind.
+	whyIPHidden string
 }
 
-// lapse is why a policy is not enforced.
-type lapse struct {
+// policyGap describes why a policy is not enforced.
+type policyGap struct {
 	reason, message string
-	idle            bool   // the policy has nothing to do for one target, which does not count against the others
+	harmless        bool   // the policy has nothing to do on this target; other targets may still enforce it
 	code            string // as in record.Problem
 	cause           record.Cause
 	field           string
@@ -30,45 +32,46 @@ type lapse struct {
 
 const reasonPending = "Pending"
 
-// codeNotReporting means that a policy in the mode Report does not run at a target that is served.
+// codeNotReporting means that a policy in Report mode does not run on a target that is served.
 const codeNotReporting = "NotReporting"
 
-func (l *lapse) condition(policy record.Object) metav1.Condition {
+func (l *policyGap) condition(policy record.Object) metav1.Condition {
 	return condition(conditionProgrammed, false, l.reason, Limit(l.message), policy.Generation)
 }
 
-func (l *lapse) problem() record.Problem {
+func (l *policyGap) problem() record.Problem {
 	return record.Problem{Condition: conditionProgrammed, Reason: l.reason, Message: l.message, Rule: -1, Code: l.code,
 		Cause: l.cause, Field: l.field}
 }
 
-// enforcedOn returns what enforces a policy on a Gateway, or else why the Gateway does not enforce it.
-func (s *State) enforcedOn(g *gateway, policy record.Object, uses []use) (*Enforcement, *lapse) {
+// enforcementOn returns the configuration that enforces a policy on a Gateway, or the reason why the Gateway does not
+// enforce the policy.
+func (s *State) enforcementOn(g *gateway, policy record.Object, uses []policyUse) (*Enforcement, *policyGap) {
 	out, parts := &Enforcement{}, set{}
-	var idle *lapse
+	var idle *policyGap
 	for _, u := range uses {
 		if u.target != nil && u.target.Problem != nil {
 			continue
 		}
 		l := s.liveOn(g, u.key)
-		entries := listed(l.decoded, policy)
-		if why := s.lapseOf(g, policy, u, l, entries); why != nil {
-			why.message = nameOf(u.key) + ": " + why.message
-			if !why.idle {
+		entries := entriesForPolicy(l.decoded, policy)
+		if why := s.findPolicyGap(g, policy, u, l, entries); why != nil {
+			why.message = kindAndName(u.key) + ": " + why.message
+			if !why.harmless {
 				return nil, why
 			}
 			idle = cmp.Or(idle, why)
 			continue
 		}
 		out.Index, parts[u.key] = max(out.Index, s.liveIndex(l)), struct{}{}
-		out.hidden = cmp.Or(out.hidden, g.hiddenFrom(u, l, entries))
-		if readsAddress(entries) && !edgeOf(g.record).FindsClientsAs(nil) { // The Gateway's listeners find them.
+		out.whyIPHidden = cmp.Or(out.whyIPHidden, g.whyClientIPHidden(u, l, entries))
+		if readsClientIP(entries) && !edgeOf(g.record).FindsClientsAs(nil) { // Listeners detect the client address.
 			out.Index = max(out.Index, g.live.Index)
 		}
 		if u.key.Kind == record.KindListenerSet {
 			out.Index, parts[g.key] = max(out.Index, g.live.Index), struct{}{}
 		}
-		for _, k := range append(refsOfGuards(entries), s.backendsWith(g, l, policy)...) {
+		for _, k := range append(accessPolicyRefs(entries), s.backendsWithPolicy(g, l, policy)...) {
 			parts[k] = struct{}{}
 		}
 	}
@@ -82,7 +85,7 @@ func (s *State) enforcedOn(g *gateway, policy record.Object, uses []use) (*Enfor
 	return out, nil
 }
 
-func refsOfGuards(entries []record.Attached) (out []record.Key) {
+func accessPolicyRefs(entries []record.Attached) (out []record.Key) {
 	for _, a := range entries {
 		if a.Guard != nil {
 			out = append(out, a.Guard.Refs...)
@@ -91,25 +94,25 @@ func refsOfGuards(entries []record.Attached) (out []record.Key) {
 	return out
 }
 
-// backendsWith returns the backends of a content into which a policy is compiled too.
-func (s *State) backendsWith(g *gateway, l live, policy record.Object) []record.Key {
+// backendsWithPolicy returns the backends that l refers to and that the policy is also compiled into.
+func (s *State) backendsWithPolicy(g *gateway, l live, policy record.Object) []record.Key {
 	return filter(ofKind(l.Refs, record.KindBackend), func(k record.Key) bool {
-		return len(listed(s.liveOn(g, k).decoded, policy)) > 0
+		return len(entriesForPolicy(s.liveOn(g, k).decoded, policy)) > 0
 	})
 }
 
-// lapseOfBackends returns why a backend of a route has another version of the route's policy.
-func (s *State) lapseOfBackends(g *gateway, l live, policy record.Object) *lapse {
-	for _, k := range s.backendsWith(g, l, policy) {
-		if b := s.liveOn(g, k); listed(b.decoded, policy)[0].Policy != policy {
-			b.pending = nameOf(k) + ": " + cmp.Or(b.pending, notCompiled)
-			return notLive(b)
+// gapInBackends returns a gap if a route's backend was compiled with a different version of the route's policy.
+func (s *State) gapInBackends(g *gateway, l live, policy record.Object) *policyGap {
+	for _, k := range s.backendsWithPolicy(g, l, policy) {
+		if b := s.liveOn(g, k); entriesForPolicy(b.decoded, policy)[0].Policy != policy {
+			b.pending = kindAndName(k) + ": " + cmp.Or(b.pending, msgNotCompiled)
+			return gapNotLive(b)
 		}
 	}
 	return nil
 }
 
-const notCompiled = "it has not been compiled with this version of the policy yet"
+const msgNotCompiled = "it has not been compiled with this version of the policy yet"
 
 // liveOn returns the content of a record that a Gateway serves.
 func (s *State) liveOn(g *gateway, k record.Key) live {
@@ -126,46 +129,47 @@ func (s *State) liveOn(g *gateway, k record.Key) live {
 	return live{}
 }
 
-// lapseOf returns why the live content of a record does not enforce a policy, nil = it does. entries are those that the
-// content has for the policy.
-func (s *State) lapseOf(g *gateway, policy record.Object, u use, l live, entries []record.Attached) *lapse {
+// findPolicyGap returns why the live content of a record does not enforce a policy, or nil if it does. entries are the
+// content's entries for the policy.
+func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l live, entries []record.Attached) *policyGap {
 	at := slices.IndexFunc(entries, func(a record.Attached) bool {
 		return a.Policy == policy && (u.target == nil || u.target.Section == a.Section)
 	})
 	current := at >= 0
-	if l.degraded || l.pending != "" && (!current || !sameChecks(entries, listed(s.entries[u.key].cur, policy))) {
-		return notLive(l)
+	if l.degraded || l.pending != "" && (!current || !sameChecks(entries, entriesForPolicy(s.entries[u.key].cur, policy))) {
+		return gapNotLive(l)
 	}
 	if !current {
 		return whyUnlisted(u, l, policy, entries)
 	}
 	for _, a := range entries {
 		if a.Guard != nil && a.Guard.Problem != nil {
-			return &lapse{reason: string(gatewayv1.PolicyReasonInvalid), message: a.Guard.Problem.Message}
+			return &policyGap{reason: string(gatewayv1.PolicyReasonInvalid), message: a.Guard.Problem.Message}
 		}
 		if a.Guard != nil && a.Guard.Idle != "" {
-			return &lapse{reason: ReasonNotServed, code: codeNotReporting, message: a.Guard.Idle}
+			return &policyGap{reason: ReasonNotServed, code: codeNotReporting, message: a.Guard.Idle}
 		}
 	}
-	if why := s.lapseOfRefs(g, refsOfGuards(entries)); why != nil {
+	if why := s.gapInRefs(g, accessPolicyRefs(entries)); why != nil {
 		return why
 	}
-	if doubt := g.addressing.doubt; doubt.reason != "" && readsAddress(entries) {
+	if doubt := g.addressing.whyUnreliable; doubt.reason != "" && readsClientIP(entries) {
 		return &doubt
 	}
 	switch u.key.Kind {
 	case record.KindRoute:
-		return cmp.Or(lapseOfRules(l.route(), entries), s.lapseOfBackends(g, l, policy),
-			s.lapseOfPlaces(g, u.key, entries), lapseOfStream(l.route(), entries),
-			s.lapseOfRouteHeaders(g, policy, u.key, l))
+		return cmp.Or(gapInRules(l.route(), entries), s.gapInBackends(g, l, policy),
+			s.gapInBindings(g, u.key, entries), gapInL4Route(l.route(), entries),
+			s.gapInRouteHeaders(g, policy, u.key, l))
 	case record.KindBackend:
-		return g.lapseOfUnverified(policy, u.key, l)
+		return g.gapInUnverified(policy, u.key, l)
 	}
 	owner := g.setsByKey[u.key]
-	return cmp.Or(g.lapseOfListeners(owner, policy, u.target.Section), g.lapseOfProtocols(owner, entries[at]))
+	return cmp.Or(g.gapInListeners(owner, policy, u.target.Section), g.gapInProtocols(owner, entries[at]))
 }
 
-// sameChecks reports whether two contents have a policy alike, including what it takes from other objects.
+// sameChecks reports whether two lists of entries hold the same version of a policy, including the data that the policy
+// takes from other objects.
 func sameChecks(x, y []record.Attached) bool {
 	return slices.EqualFunc(x, y, func(a, b record.Attached) bool {
 		return a.Policy == b.Policy && a.Section == b.Section &&
@@ -173,30 +177,31 @@ func sameChecks(x, y []record.Attached) bool {
 	})
 }
 
-func notLive(l live) *lapse {
+func gapNotLive(l live) *policyGap {
 	switch {
 	case l.rolledBack:
-		return &lapse{reason: "RolledBack", message: l.pending}
+		return &policyGap{reason: "RolledBack", message: l.pending}
 	case l.rejected:
-		return &lapse{reason: "Rejected", message: l.pending}
+		return &policyGap{reason: "Rejected", message: l.pending}
 	}
-	return &lapse{reason: reasonPending, message: l.pending}
+	return &policyGap{reason: reasonPending, message: l.pending}
 }
 
 // whyUnlisted returns why the newest content of a record does not list this version of a policy.
-func whyUnlisted(u use, l live, policy record.Object, entries []record.Attached) *lapse {
+func whyUnlisted(u policyUse, l live, policy record.Object, entries []record.Attached) *policyGap {
 	var problems []record.Problem
 	if l.decoded != nil {
 		switch r := l.value.(type) {
 		case *record.Route:
 			problems = r.Problems
 			if len(entries) == 0 && policy.Kind == record.AccessPolicy && u.target != nil && u.target.Section == "" &&
-				allRulesGuarded(r) {
-				return &lapse{reason: "Overridden", message: "each of its rules has an AccessPolicy of its own", idle: true}
+				allRulesHaveOwnPolicy(r) {
+				return &policyGap{reason: "Overridden", message: "each of its rules has an AccessPolicy of its own",
+					harmless: true}
 			}
 		case *record.Backend:
 			if !slices.ContainsFunc(entries, func(a record.Attached) bool { return a.Policy != policy }) {
-				return &lapse{reason: ReasonNotServed, idle: true,
+				return &policyGap{reason: ReasonNotServed, harmless: true,
 					message: "no setting of the policy applies to a port that this Gateway uses"}
 			}
 		default:
@@ -205,98 +210,100 @@ func whyUnlisted(u use, l live, policy record.Object, entries []record.Attached)
 	}
 	for _, p := range problems {
 		if p.Reason == record.ReasonNotEnforced || p.Condition == string(gatewayv1.RouteConditionAccepted) {
-			return &lapse{reason: record.ReasonNotEnforced, message: p.Message}
+			return &policyGap{reason: record.ReasonNotEnforced, message: p.Message}
 		}
 	}
-	return &lapse{reason: reasonPending, message: notCompiled}
+	return &policyGap{reason: reasonPending, message: msgNotCompiled}
 }
 
-// allRulesGuarded reports whether each rule of a route has an AccessPolicy for its name.
-func allRulesGuarded(r *record.Route) bool {
+// allRulesHaveOwnPolicy reports whether every rule of a route has an AccessPolicy that targets the rule by name.
+func allRulesHaveOwnPolicy(r *record.Route) bool {
 	return len(r.Rules) > 0 && !slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
 		a := record.GuardOf(r.Policies, rule.Name)
 		return a == nil || a.Section == ""
 	})
 }
 
-// lapseOfRefs returns why a Gateway lacks the newest credentials of a policy, or a server that it asks.
-func (s *State) lapseOfRefs(g *gateway, refs []record.Key) *lapse {
+// gapInRefs returns a gap if a Gateway lacks a policy's newest credentials, or a server that the policy calls.
+func (s *State) gapInRefs(g *gateway, refs []record.Key) *policyGap {
 	for _, k := range refs {
 		e := s.entries[k].forFleet(g.fleet)
 		secret, backend := liveAs[record.Secret](e), liveAs[record.Backend](e)
 		switch {
 		case e == nil:
-			return &lapse{reason: reasonPending, message: waitingFor(k)}
+			return &policyGap{reason: reasonPending, message: waitingFor(k)}
 		case e.live.pending != "":
-			return notLive(e.live)
+			return gapNotLive(e.live)
 		case secret != nil && secret.Problem != nil:
-			return &lapse{reason: string(gatewayv1.PolicyReasonInvalid), message: secret.Problem.Message}
+			return &policyGap{reason: string(gatewayv1.PolicyReasonInvalid), message: secret.Problem.Message}
 		case backend != nil && backend.Missing:
-			return &lapse{reason: string(gatewayv1.RouteReasonBackendNotFound), message: whyUnserved(k, backend)}
+			return &policyGap{reason: string(gatewayv1.RouteReasonBackendNotFound), message: whyUnserved(k, backend)}
 		}
 	}
 	return nil
 }
 
-// lapseOfRules returns the problem of a rule that has a policy, but answers 500 without running it.
-func lapseOfRules(r *record.Route, entries []record.Attached) *lapse {
+// gapInRules returns a gap if a rule has the policy, but is invalid and responds with 500 without running the policy.
+func gapInRules(r *record.Route, entries []record.Attached) *policyGap {
 	for _, p := range r.Problems {
 		if p.Condition == string(gatewayv1.RouteConditionAccepted) &&
 			slices.ContainsFunc(entries, func(a record.Attached) bool { return slices.Contains(a.Rules, p.Rule) }) {
-			return &lapse{reason: record.ReasonNotEnforced,
+			return &policyGap{reason: record.ReasonNotEnforced,
 				message: fmt.Sprintf("rule %d is invalid: %s", p.Rule, p.Message)}
 		}
 	}
 	return nil
 }
 
-// lapseOfPlaces returns why requests that a route has a policy for do not reach the rules with that policy.
-func (s *State) lapseOfPlaces(g *gateway, route record.Key, entries []record.Attached) *lapse {
+// gapInBindings returns a gap if requests that a route's policy is meant for do not reach the rules that have the
+// policy.
+func (s *State) gapInBindings(g *gateway, route record.Key, entries []record.Attached) *policyGap {
 	a := s.routes[route].attachments.to(g.key)
 	if a == nil || len(entries) == 0 {
 		return nil
 	}
-	if why := g.closedForRanges(a.bindings); why != "" {
-		return &lapse{reason: record.ReasonNotEnforced, message: why}
+	if why := g.whyDeniedByRanges(a.bindings); why != "" {
+		return &policyGap{reason: record.ReasonNotEnforced, message: why}
 	}
-	if why := g.closedForBudgets(route, a.bindings); why != "" {
-		return &lapse{reason: record.ReasonNotEnforced, message: why}
+	if why := g.whyDeniedByBudget(route, a.bindings); why != "" {
+		return &policyGap{reason: record.ReasonNotEnforced, message: why}
 	}
-	access, idle, reached := entries[0].Guard != nil, (*lapse)(nil), false
+	access, idle, reached := entries[0].Guard != nil, (*policyGap)(nil), false
 	for _, b := range a.bindings {
 		if b.claims {
-			idle = &lapse{reason: record.ReasonNotEnforced, message: "a parent does not accept it; see its status",
-				idle: !access, code: record.CodeTargetNotAccepted}
+			idle = &policyGap{reason: record.ReasonNotEnforced, message: "a parent does not accept it; see its status",
+				harmless: !access, code: record.CodeTargetNotAccepted}
 		}
 		for _, p := range g.places(route, b) {
 			if b.claims || !slices.ContainsFunc(entries, func(a record.Attached) bool { return p.in(a) }) {
 				continue
 			}
 			by, rule := p.takenBy()
-			if by == nil || by.has(entries[0].Policy, rule) {
+			if by == nil || by.ruleHasPolicy(entries[0].Policy, rule) {
 				reached = true
-			} else if idle == nil || idle.idle {
+			} else if idle == nil || idle.harmless {
 				o := by.route.Object
-				idle = &lapse{reason: ReasonNotServed, idle: !access, message: fmt.Sprintf("%s %s/%s takes its requests "+
-					"at %s, without the policy; remove one of the two rules", o.Kind, o.Namespace, o.Name, p.name)}
+				idle = &policyGap{reason: ReasonNotServed, harmless: !access, message: fmt.Sprintf(
+					"%s %s/%s takes its requests at %s, without the policy; remove one of the two rules",
+					o.Kind, o.Namespace, o.Name, p.name)}
 			}
 		}
 	}
-	if reached && !access { // one that does not restrict access need not reach all requests
+	if reached && !access { // A policy that does not restrict access need not apply to all requests.
 		return nil
 	}
 	return idle
 }
 
-// has reports whether a rule of a route has some version of a policy.
-func (s *served) has(policy record.Object, rule int) bool {
-	return slices.ContainsFunc(listed(s.live.decoded, policy), func(a record.Attached) bool {
+// ruleHasPolicy reports whether a rule of the route has any version of a policy.
+func (s *served) ruleHasPolicy(policy record.Object, rule int) bool {
+	return slices.ContainsFunc(entriesForPolicy(s.live.decoded, policy), func(a record.Attached) bool {
 		return slices.Contains(a.Rules, rule)
 	})
 }
 
-// lapseOfListeners returns why the listeners that a policy of their owner targets do not run it.
-func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, section string) *lapse {
+// gapInListeners returns a gap if the listeners that a Gateway's or ListenerSet's policy targets do not run the policy.
+func (g *gateway) gapInListeners(owner *listenerSet, policy record.Object, section string) *policyGap {
 	served := owner == nil && section == "" && g.withheld == "" // the policy applies to ListenerSets too
 	for _, l := range g.of(owner) {
 		has := func(a *record.Attached) bool { return a.Policy == policy }
@@ -306,32 +313,32 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 		if rival := l.port.holder(l.hostname); !l.served() {
 			if rival != nil && rival.served() && slices.ContainsFunc(g.policiesFor(l).access, has) &&
 				!slices.ContainsFunc(g.policiesFor(rival).access, has) {
-				return &lapse{reason: ReasonNotServed, message: fmt.Sprintf("%s takes the requests of listener %q, "+
+				return &policyGap{reason: ReasonNotServed, message: fmt.Sprintf("%s takes the requests of listener %q, "+
 					"without the policy; see its conditions", rival.nameFor(l), l.Name)}
 			}
 			continue
 		}
 		served = true
-		if l.barred() && (policy.Kind != record.AccessPolicy || slices.ContainsFunc(l.guard.policies.access, has)) {
+		if l.failsClosed() && (policy.Kind != record.AccessPolicy || slices.ContainsFunc(l.guard.policies.access, has)) {
 			why := l.guard.problems[0]
-			return &lapse{reason: record.ReasonNotEnforced, code: why.Code, cause: why.Cause,
+			return &policyGap{reason: record.ReasonNotEnforced, code: why.Code, cause: why.Cause,
 				message: fmt.Sprintf("listener %q is closed: %s", l.Name, why.Message)}
 		}
 		if l.guard != nil && l.guard.crowded && slices.ContainsFunc(l.guard.policies.access,
 			func(a *record.Attached) bool { return has(a) && a.Guard.Reports }) {
-			return &lapse{reason: ReasonNotServed, code: codeNotReporting, message: fmt.Sprintf("listener %q has too "+
+			return &policyGap{reason: ReasonNotServed, code: codeNotReporting, message: fmt.Sprintf("listener %q has too "+
 				"few steps left for it, so it reports nothing there: remove another policy or a filter", l.Name)}
 		}
-		if why := lapseOfHeaders(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
+		if why := gapInHeaders(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
 			return why
 		}
 	}
 	if !served {
-		return &lapse{reason: ReasonNotServed, idle: true,
+		return &policyGap{reason: ReasonNotServed, harmless: true,
 			message: "no listener that the policy applies to is served; see their conditions"}
 	}
-	if g.passesToSets(owner, section) {
-		return lapseOfHeaders(policy, g.inherited.headersOfPolicies(g.edge()))
+	if g.appliesToListenerSets(owner, section) {
+		return gapInHeaders(policy, g.inherited.headersOfPolicies(g.edge()))
 	}
 	return nil
 }

@@ -83,7 +83,7 @@ func TestProgrammedMeansEnforced(t *testing.T) {
 			"Rejected"},
 		"the target is closed": {func(g *guarded) []Change {
 			r := routeRecord(g.route, nil, []record.Parent{parentOf(gatewayKey("infra", "gw"))})
-			r.Problems = []record.Problem{notEnforced("it is too large")}
+			r.Problems = []record.Problem{notEnforcedProblem("it is too large")}
 			return []Change{g.update(g.route, r)}
 		}, record.ReasonNotEnforced},
 		"the format level is too low": {func(g *guarded) []Change {
@@ -154,7 +154,7 @@ func randomRecord(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 	access.Section = pick(r, "", "", "l0")
 	switch r.IntN(5) {
 	case 0:
-		access.Guard.Problem = new(notEnforced("it is invalid"))
+		access.Guard.Problem = new(notEnforcedProblem("it is invalid"))
 	case 1:
 		access.Guard.Refs = []record.Key{secretKey("infra", "cert1")}
 	}

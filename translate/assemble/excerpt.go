@@ -12,25 +12,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Excerpt is the part of a State that a change can affect, with all that this part depends on. Its size follows the
-// change, whatever else the State holds.
+// Excerpt is the part of a State that a change can affect, together with everything that this part depends on. Its size
+// depends on the change, not on the size of the State.
 //
-// A route competes only with the routes of its virtual hosts, and a host that comes or goes moves requests only to or
-// from wider ones. Whether a competitor is left with any request depends on its other hosts too. So an excerpt has the
-// changed routes, their competitors, and the competitors of those, each with its listeners, backends and policies.
+// A route competes only with the routes of its virtual hosts. Adding or removing a host moves requests only to or from
+// less specific hosts. Whether a competitor still gets any request also depends on its other hosts. So an excerpt holds
+// the changed routes, their competitors, and the competitors' competitors, each with its listeners, backends and
+// policies.
 type Excerpt struct {
 	Records
-	// Changed lists the routes that the change may make answer differently.
+	// Changed lists the routes that may respond differently after the change.
 	Changed []record.Key
 	// Exposed lists the routes and policies whose statuses the change may affect.
 	Exposed []record.Key
 
-	hosts   map[gatewayHost]bool
-	witness map[string]string // see State.witness
+	hosts        map[gatewayHost]bool
+	fingerprints map[string]string // see State.hostFingerprints
 }
 
-// maxExcerpt bounds the work for an excerpt, during which no change is applied. A copy of everything holds them up less.
-const maxExcerpt = 2000
+// maxExcerptRecords limits the size of an excerpt, because Apply is blocked while an excerpt is built. Beyond this
+// size, copying all records blocks Apply for less time.
+const maxExcerptRecords = 2000
 
 // gatewayHost is a hostname on all ports of a Gateway.
 type gatewayHost struct {
@@ -38,18 +40,18 @@ type gatewayHost struct {
 	hostname string
 }
 
-// Excerpt returns the excerpt for newer contents of some records, where nil stands for a deletion. It reports false if
-// the change may reach further: if it concerns listeners, streams, upgrades, or Services of several clusters, or
-// more than maxExcerpt records.
+// Excerpt returns the excerpt for a change to the records in newer. A nil content stands for a deletion. It returns
+// false if the change may reach further than an excerpt can cover: if it involves listeners, L4 routes, HTTP upgrades,
+// multi-cluster Services, or more than maxExcerptRecords records.
 func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
-	if len(newer) > maxExcerpt {
+	if len(newer) > maxExcerptRecords {
 		return Excerpt{}, false
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	x := &excerpter{State: s, newer: map[record.Key]*entry{}, taken: map[record.Key]Change{}, visited: set{},
-		affected: set{}, exposed: set{}, hosts: map[gatewayHost]bool{}, contested: map[gatewayHost]bool{},
-		withHosts: set{}, toCopy: map[record.Key]int{}}
+	x := &excerptBuilder{State: s, newer: map[record.Key]*entry{}, included: map[record.Key]Change{}, visited: set{},
+		affected: set{}, exposed: set{}, hosts: map[gatewayHost]bool{}, affectedHosts: map[gatewayHost]bool{},
+		hostsIncluded: set{}, wildcardMatches: map[record.Key]int{}}
 	for k, content := range newer {
 		x.newer[k] = nil
 		if content != nil {
@@ -57,30 +59,32 @@ func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 		}
 	}
 	for k := range newer {
-		x.affect(k)
+		x.addAffected(k)
 	}
-	if x.wide {
+	if x.tooWide {
 		return Excerpt{}, false
 	}
-	return Excerpt{Records: Records{config: s.config, changes: x.taken, drains: s.drains, excerpt: true},
+	return Excerpt{Records: Records{config: s.config, changes: x.included, drains: s.drains, isExcerpt: true},
 		Changed: ofKind(slices.Collect(maps.Keys(x.affected)), record.KindRoute),
-		Exposed: slices.Collect(maps.Keys(x.exposed)), hosts: x.hosts, witness: s.witness(x.hosts)}, true
+		Exposed: slices.Collect(maps.Keys(x.exposed)), hosts: x.hosts, fingerprints: s.hostFingerprints(x.hosts)}, true
 }
 
-// Resembles reports whether the State of an excerpt's own records serves its hosts as the whole State did. It does not
-// if that depends on the number of listeners, as the protocol of a port and the room for certificates do.
+// Resembles reports whether s, which was assembled from the excerpt's records, serves the excerpt's hosts as the full
+// State did. The two can differ if a result depends on the number of listeners, as a port's protocol and the
+// certificate budget do.
 func (x Excerpt) Resembles(s *State) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return maps.Equal(x.witness, s.witness(x.hosts))
+	return maps.Equal(x.fingerprints, s.hostFingerprints(x.hosts))
 }
 
-// witness describes how each listener that covers one of some hosts serves it. The caller holds mu.
-func (s *State) witness(hosts map[gatewayHost]bool) map[string]string {
+// hostFingerprints returns, for each host and each listener that covers it, a fingerprint of how the listener serves
+// the host. The caller must hold mu.
+func (s *State) hostFingerprints(hosts map[gatewayHost]bool) map[string]string {
 	out := map[string]string{}
 	for at := range hosts {
-		for l, h := range s.covering(at) {
-			how := fmt.Sprint(l.shape())
+		for l, h := range s.coveringListeners(at) {
+			how := fmt.Sprint(l.state())
 			if h != nil && len(h.items) > 0 {
 				how += string(h.hash[:])
 			}
@@ -90,15 +94,16 @@ func (s *State) witness(hosts map[gatewayHost]bool) map[string]string {
 	return out
 }
 
-// covering yields the listeners that cover a host, each with its virtual host of that name, or nil.
-func (s *State) covering(at gatewayHost) iter.Seq2[*listener, *host] {
+// coveringListeners yields the listeners that cover a host. Each comes with its virtual host of that name, or with nil
+// if it has none.
+func (s *State) coveringListeners(at gatewayHost) iter.Seq2[*listener, *host] {
 	return func(yield func(*listener, *host) bool) {
 		f, name := s.fleets[at.gateway], domain(at.hostname)
 		if f == nil {
 			return
 		}
 		for _, p := range f.gateway.ports {
-			for _, hostname := range slices.AppendSeq([]string{at.hostname}, wider(at.hostname)) {
+			for _, hostname := range slices.AppendSeq([]string{at.hostname}, coveringHostnames(at.hostname)) {
 				for _, l := range p.byHost[hostname] {
 					var h *host
 					if configs := configsFor(l.configs, name); len(configs) > 0 {
@@ -113,53 +118,53 @@ func (s *State) covering(at gatewayHost) iter.Seq2[*listener, *host] {
 	}
 }
 
-// excerpter collects an Excerpt. Each of its methods does its work once for a record or a host.
-type excerpter struct {
+// excerptBuilder collects an Excerpt. Its methods process each record or host at most once.
+type excerptBuilder struct {
 	*State
-	newer     map[record.Key]*entry
-	taken     map[record.Key]Change
-	visited   set // by take, whether or not they exist
-	affected  set
-	exposed   set
-	withHosts set
-	toCopy    map[record.Key]int // by Gateway: at most so many matches come to its wildcard hosts
-	hosts     map[gatewayHost]bool
-	contested map[gatewayHost]bool
-	wide      bool // no excerpt will do
+	newer           map[record.Key]*entry
+	included        map[record.Key]Change
+	visited         set // the keys passed to include, whether or not their records exist
+	affected        set
+	exposed         set
+	hostsIncluded   set
+	wildcardMatches map[record.Key]int // by Gateway: upper bound on the matches added to its wildcard hosts
+	hosts           map[gatewayHost]bool
+	affectedHosts   map[gatewayHost]bool
+	tooWide         bool // the change reaches too far for an excerpt
 }
 
-// versions returns the entries of a record before and after the change, as far as they exist.
-func (x *excerpter) versions(k record.Key) []*entry {
+// versions returns the entries of a record before and after the change, omitting an entry that does not exist.
+func (x *excerptBuilder) versions(k record.Key) []*entry {
 	return filter([]*entry{x.entries[k], x.newer[k]}, func(e *entry) bool { return e != nil })
 }
 
-// affect adds a record that changes, and all that changes with it.
-func (x *excerpter) affect(k record.Key) {
-	if _, done := x.affected[k]; done || x.wide {
+// addAffected adds a changed record, and all records that change with it.
+func (x *excerptBuilder) addAffected(k record.Key) {
+	if _, done := x.affected[k]; done || x.tooWide {
 		return
 	}
 	x.affected[k] = struct{}{}
-	x.take(k)
+	x.include(k)
 	switch k.Kind {
 	case record.KindRoute:
-		x.affectRoute(k)
+		x.addAffectedRoute(k)
 	case record.KindPolicy:
 		x.exposePolicy(k)
 		for _, e := range x.versions(k) {
-			x.wide = x.wide || slices.ContainsFunc(e.targets(), hasListeners)
+			x.tooWide = x.tooWide || slices.ContainsFunc(e.targets(), hasListeners)
 		}
 	case record.KindNamespace:
-		x.each(x.spaces[space{k.Cluster, k.Namespace}].All(), x.affect)
+		x.each(x.spaces[space{k.Cluster, k.Namespace}].All(), x.addAffected)
 	case record.KindEndpoints, record.KindBackend:
 		_, service := k.BackendObject()
-		x.wide = x.wide || x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
+		x.tooWide = x.tooWide || x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
 			Name: service}] != nil
-		x.affect(backendKey(k))
-		x.each(x.referrers[k].All(), x.affect)
+		x.addAffected(backendKey(k))
+		x.each(x.referrers[k].All(), x.addAffected)
 	case record.KindSecret, record.KindTrust:
-		x.each(x.referrers[k].All(), x.affect)
+		x.each(x.referrers[k].All(), x.addAffected)
 	default:
-		x.wide = true
+		x.tooWide = true
 	}
 }
 
@@ -167,20 +172,20 @@ func hasListeners(k record.Key) bool {
 	return k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 }
 
-func (x *excerpter) each(keys iter.Seq[record.Key], add func(record.Key)) {
+func (x *excerptBuilder) each(keys iter.Seq[record.Key], add func(record.Key)) {
 	for k := range keys {
 		add(k)
 	}
 }
 
-func (x *excerpter) affectRoute(k record.Key) {
+func (x *excerptBuilder) addAffectedRoute(k record.Key) {
 	kind, _ := recordname.Split(k.Name)
-	x.wide = x.wide || kind != "HTTPRoute" && kind != "GRPCRoute"
-	x.wide = x.wide || x.sharesCopies(k.Cluster, k.Namespace)
+	x.tooWide = x.tooWide || kind != "HTTPRoute" && kind != "GRPCRoute"
+	x.tooWide = x.tooWide || x.usesCopyBudget(k.Cluster, k.Namespace)
 	x.exposeRoute(k)
 	matches, counted := 0, map[gatewayHost]bool{}
 	for _, d := range x.contents(k) {
-		x.wide = x.wide || slices.ContainsFunc(d.route().Policies, namesUpgrades)
+		x.tooWide = x.tooWide || slices.ContainsFunc(d.route().Policies, allowsUpgrades)
 		n := 0
 		for _, rule := range d.route().Rules {
 			n += max(1, len(rule.Matches))
@@ -188,18 +193,18 @@ func (x *excerpter) affectRoute(k record.Key) {
 		matches = max(matches, n)
 	}
 	for _, at := range x.hostsOf(k) {
-		x.contest(at)
+		x.addAffectedHost(at)
 		if inAllScopes(domain(at.hostname)) && !counted[at] {
 			counted[at] = true
-			x.toCopy[at.gateway] += matches
-			x.wide = x.wide || x.mayEndScopes(at, x.toCopy[at.gateway])
+			x.wildcardMatches[at.gateway] += matches
+			x.tooWide = x.tooWide || x.mayDisableScopes(at, x.wildcardMatches[at.gateway])
 		}
 	}
 }
 
-// mayEndScopes reports whether further matches in a wildcard host may make its Gateway give up dividing its routes.
-func (x *excerpter) mayEndScopes(at gatewayHost, matches int) bool {
-	for l := range x.covering(at) {
+// mayDisableScopes reports whether additional matches in a wildcard host may make its Gateway stop using scoped routes.
+func (x *excerptBuilder) mayDisableScopes(at gatewayHost, matches int) bool {
+	for l := range x.coveringListeners(at) {
 		if len(l.configs) > 1 && l.configs[0].copied()+matches > maxCopied {
 			return true
 		}
@@ -207,19 +212,20 @@ func (x *excerpter) mayEndScopes(at gatewayHost, matches int) bool {
 	return false
 }
 
-// contents returns all contents of a route that can be read, before and after the change.
-func (x *excerpter) contents(k record.Key) (out []*decoded) {
+// contents returns all decodable contents of a route, from before and after the change.
+func (x *excerptBuilder) contents(k record.Key) (out []*decoded) {
 	for _, e := range x.versions(k) {
 		out = append(out, e.cur, e.prev, e.back)
 	}
 	return filter(out, func(d *decoded) bool { return d != nil && d.err == nil })
 }
 
-// hostsOf returns the hosts that any content of a route has or asks for, with either labels of its namespace.
-func (x *excerpter) hostsOf(k record.Key) (out []gatewayHost) {
+// hostsOf returns the hosts that any content of a route has or reserves, under both the old and the new labels of its
+// namespace.
+func (x *excerptBuilder) hostsOf(k record.Key) (out []gatewayHost) {
 	labels := []map[string]string{x.labels(k)}
 	if n := liveAs[record.Namespace](x.newer[namespaceOf(k)]); n != nil {
-		labels = append(labels, maps.Collect(maps.All(n.Labels))) // nil would stand for no Namespace
+		labels = append(labels, maps.Collect(maps.All(n.Labels))) // A nil map would mean that there is no Namespace.
 	}
 	for _, d := range x.contents(k) {
 		for _, g := range x.gatewaysOf(k, d) {
@@ -233,10 +239,11 @@ func (x *excerpter) hostsOf(k record.Key) (out []gatewayHost) {
 	return out
 }
 
-// hostnamesFor returns the hostnames that a route shares with the listeners that it attaches to, or that it claims.
+// hostnamesFor returns the hostnames that a route shares with the listeners that it attaches to, and the hostnames that
+// it reserves on fallback listeners.
 func (g *gateway) hostnamesFor(k record.Key, r *record.Route, labels map[string]string) (out []string) {
 	for _, o := range attach(k, r, g, labels).outcomes {
-		for _, l := range slices.Concat(o.taken, g.astray(k, r, o, labels)) {
+		for _, l := range slices.Concat(o.taken, g.fallbackListeners(k, r, o, labels)) {
 			for _, p := range domains(l, r) {
 				out = append(out, p.host)
 			}
@@ -249,22 +256,23 @@ func namespaceOf(k record.Key) record.Key {
 	return record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindNamespace, Name: k.Namespace}
 }
 
-// contest adds a host in which requests may move, and the wider ones to which they may fall.
-func (x *excerpter) contest(at gatewayHost) {
-	if x.contested[at] {
+// addAffectedHost adds a host on which requests may move between routes, and the less specific hosts that the requests
+// may fall back to.
+func (x *excerptBuilder) addAffectedHost(at gatewayHost) {
+	if x.affectedHosts[at] {
 		return
 	}
-	x.contested[at] = true
+	x.affectedHosts[at] = true
 	x.each(x.routesIn(at), x.exposeRoute)
-	for hostname := range wider(at.hostname) {
-		x.takeHost(gatewayHost{at.gateway, hostname})
+	for hostname := range coveringHostnames(at.hostname) {
+		x.includeHost(gatewayHost{at.gateway, hostname})
 	}
 }
 
-// routesIn yields the routes of a host, some of them twice.
-func (x *excerpter) routesIn(at gatewayHost) iter.Seq[record.Key] {
+// routesIn yields the routes of a host. It may yield a route more than once.
+func (x *excerptBuilder) routesIn(at gatewayHost) iter.Seq[record.Key] {
 	return func(yield func(record.Key) bool) {
-		for _, h := range x.covering(at) {
+		for _, h := range x.coveringListeners(at) {
 			for i := 0; h != nil && i < len(h.items); i++ {
 				if !yield(h.items[i].route.key) {
 					return
@@ -274,23 +282,25 @@ func (x *excerpter) routesIn(at gatewayHost) iter.Seq[record.Key] {
 	}
 }
 
-// expose reports whether a record is exposed for the first time.
-func (x *excerpter) expose(k record.Key) bool {
+// markExposed records that the change may affect a record's status. It reports whether the caller still has to add the
+// status's dependencies.
+func (x *excerptBuilder) markExposed(k record.Key) bool {
 	_, done := x.exposed[k]
-	x.take(k)
+	x.include(k)
 	if len(x.versions(k)) == 0 {
 		return false
 	}
 	x.exposed[k] = struct{}{}
-	return !done && !x.wide
+	return !done && !x.tooWide
 }
 
-// exposeRoute adds all that the status of a route depends on, and exposes the policies that depend on the route.
-func (x *excerpter) exposeRoute(k record.Key) {
-	if !x.expose(k) {
+// exposeRoute adds everything that the status of a route depends on. It also exposes the policies that depend on the
+// route.
+func (x *excerptBuilder) exposeRoute(k record.Key) {
+	if !x.markExposed(k) {
 		return
 	}
-	x.takeWithHosts(k)
+	x.includeWithHosts(k)
 	concerned := []record.Key{k}
 	for _, d := range x.contents(k) {
 		concerned = slices.Concat(concerned, d.Refs, parentsOf(k, d), x.gatewaysOf(k, d))
@@ -300,8 +310,8 @@ func (x *excerpter) exposeRoute(k record.Key) {
 	}
 }
 
-// policiesOf returns the policies that target a record, or that it lists.
-func (x *excerpter) policiesOf(k record.Key) (out []record.Key) {
+// policiesOf returns the policies that target a record, and the policies that the record lists.
+func (x *excerptBuilder) policiesOf(k record.Key) (out []record.Key) {
 	for _, e := range x.versions(k) {
 		out = append(out, e.listedPolicies()...)
 	}
@@ -311,68 +321,68 @@ func (x *excerpter) policiesOf(k record.Key) (out []record.Key) {
 	return slices.AppendSeq(out, x.targeting[k].All())
 }
 
-// exposePolicy adds all that the status of a policy depends on.
-func (x *excerpter) exposePolicy(k record.Key) {
-	if !x.expose(k) {
+// exposePolicy adds everything that the status of a policy depends on.
+func (x *excerptBuilder) exposePolicy(k record.Key) {
+	if !x.markExposed(k) {
 		return
 	}
-	x.each(x.carriers[k].All(), x.takeWithHosts)
+	x.each(x.carriers[k].All(), x.includeWithHosts)
 	for _, e := range x.versions(k) {
 		for _, target := range e.targets() {
-			x.takeWithHosts(target)
+			x.includeWithHosts(target)
 			for backend := range x.used[target].All() {
-				x.each(x.referrers[backend].All(), x.takeWithHosts)
+				x.each(x.referrers[backend].All(), x.includeWithHosts)
 			}
 		}
 	}
 }
 
-// takeWithHosts adds a record and, if it is a route, its hosts.
-func (x *excerpter) takeWithHosts(k record.Key) {
-	_, done := x.withHosts[k]
-	x.take(k)
-	if done || x.wide || k.Kind != record.KindRoute {
+// includeWithHosts adds a record and, if it is a route, its hosts.
+func (x *excerptBuilder) includeWithHosts(k record.Key) {
+	_, done := x.hostsIncluded[k]
+	x.include(k)
+	if done || x.tooWide || k.Kind != record.KindRoute {
 		return
 	}
-	x.withHosts[k] = struct{}{}
+	x.hostsIncluded[k] = struct{}{}
 	for _, at := range x.hostsOf(k) {
-		x.takeHost(at)
+		x.includeHost(at)
 	}
 }
 
-// takeHost adds the listeners and the routes of a host.
-func (x *excerpter) takeHost(at gatewayHost) {
+// includeHost adds the listeners and the routes of a host.
+func (x *excerptBuilder) includeHost(at gatewayHost) {
 	if x.hosts[at] {
 		return
 	}
 	x.hosts[at] = true
-	for l := range x.covering(at) {
+	for l := range x.coveringListeners(at) {
 		for _, m := range []*listener{l, l.port.first} {
 			if m != nil && m.set != nil {
-				x.take(m.set.key)
+				x.include(m.set.key)
 			}
 		}
 	}
-	x.each(x.routesIn(at), x.take)
+	x.each(x.routesIn(at), x.include)
 }
 
-// take adds a record, and those without which it cannot be assembled.
-func (x *excerpter) take(k record.Key) {
-	if _, done := x.visited[k]; done || x.wide {
+// include adds a record, and the records that are needed to assemble it.
+func (x *excerptBuilder) include(k record.Key) {
+	if _, done := x.visited[k]; done || x.tooWide {
 		return
 	}
 	x.visited[k] = struct{}{}
-	x.wide = k.Kind == record.KindBackend && isImport(k) || len(x.visited) > maxExcerpt
+	x.tooWide = k.Kind == record.KindBackend && isImport(k) || len(x.visited) > maxExcerptRecords
 	if e := x.entries[k]; e != nil {
-		x.taken[k] = e.change()
+		x.included[k] = e.change()
 	}
 	for _, e := range x.versions(k) {
-		x.each(slices.Values(x.needs(e)), x.take)
+		x.each(slices.Values(x.dependencies(e)), x.include)
 	}
 }
 
-// needs returns the records that assembly reads for an entry.
-func (x *excerpter) needs(e *entry) []record.Key {
+// dependencies returns the records that assembly reads for an entry.
+func (x *excerptBuilder) dependencies(e *entry) []record.Key {
 	k, out := e.key, slices.Concat(e.refs(), e.policyRefs(), x.policiesOf(e.key))
 	switch k.Kind {
 	case record.KindBackend:

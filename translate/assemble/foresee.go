@@ -6,32 +6,33 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Foreseen says what the rules of format level 6 would change for an object that is assembled without them.
+// Foreseen describes what format level 6 would change for an object that is assembled at a lower level.
 type Foreseen struct {
-	KeepsHostname  bool // a listener is not valid, and would keep its hostname from one that serves it
+	KeepsHostname  bool // an invalid listener would reserve a hostname that another listener now serves
 	LosesPort      bool // a listener would lose its port to another protocol
-	ClaimsRequests bool // the route's claims would be served where a parent does not accept it
-	RedirectsFirst bool // a rule of the route would redirect to HTTPS before a login
+	ClaimsRequests bool // the route would reserve its matches where a parent does not accept it
+	RedirectsFirst bool // a rule of the route would redirect to HTTPS before authentication
 }
 
 // Foresee returns what format level 6 would change for a Gateway, a ListenerSet or a route.
 //
-// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
+// It exists only for the preview of one upgrade, and remains because it is part of a released API. Do not use it in new
+// code.
 func (s *State) Foresee(k record.Key) (out Foreseen) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if r := s.routes[k]; r != nil {
 		for _, a := range r.attachments {
-			a.foresee(k, r, &out)
+			a.previewUpgrade(k, r, &out)
 		}
 		return out
 	}
-	for _, key := range s.serving(k) {
+	for _, key := range s.gatewaysServing(k) {
 		g := s.fleets[key].gateway
 		for _, l := range g.of(g.setsByKey[k]) {
-			elected, owner := l.port.ballot.winner(l.Port), l.port.owner(l.hostname)
-			out.LosesPort = out.LosesPort || l.valid() && elected != "" && elected != l.kind()
-			out.KeepsHostname = out.KeepsHostname || !l.holds() && elected != l.kind() &&
+			elected, owner := l.port.protocolUsage.winner(l.Port), l.port.owner(l.hostname)
+			out.LosesPort = out.LosesPort || l.valid() && elected != "" && elected != l.protocolFamily()
+			out.KeepsHostname = out.KeepsHostname || !l.holdsHostname() && elected != l.protocolFamily() &&
 				owner != nil && owner.served() &&
 				(owner.hostname != l.hostname || owner.set == l.set || comparePrecedence(l, owner) < 0)
 		}
@@ -39,15 +40,15 @@ func (s *State) Foresee(k record.Key) (out Foreseen) {
 	return out
 }
 
-func (a *attachment) foresee(k record.Key, state *routeState, out *Foreseen) {
+func (a *attachment) previewUpgrade(k record.Key, state *routeState, out *Foreseen) {
 	r := state.in(a.gateway.fleet).route()
 	for _, o := range a.outcomes {
-		out.ClaimsRequests = out.ClaimsRequests || len(a.gateway.astray(k, r, o, state.labels)) > 0
+		out.ClaimsRequests = out.ClaimsRequests || len(a.gateway.fallbackListeners(k, r, o, state.labels)) > 0
 	}
-	upgrades := func(m record.Match) bool { return upgradeToHTTPS(m.Bytes) != nil }
+	upgrades := func(m record.Match) bool { return decodeHTTPSRedirect(m.Bytes) != nil }
 	for _, b := range a.bindings {
 		for i, rule := range r.Rules {
-			ofListener, ofRule := b.listener.loginsInClear(r, i)
+			ofListener, ofRule := b.listener.plaintextAuth(r, i)
 			out.RedirectsFirst = out.RedirectsFirst || (ofListener || ofRule) && slices.ContainsFunc(rule.Matches, upgrades)
 		}
 	}
@@ -55,7 +56,8 @@ func (a *attachment) foresee(k record.Key, state *routeState, out *Foreseen) {
 
 // Limits reports whether a record is a route on which another setting limits a field, such as loadBalancing.
 //
-// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
+// It exists only for the preview of one upgrade, and remains because it is part of a released API. Do not use it in new
+// code.
 func (s *State) Limits(k record.Key, field string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

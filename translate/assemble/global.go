@@ -11,29 +11,31 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The global policies of a Gateway are one Extension, which its connection managers run first. So a change of them
-// touches no route, except on the HTTPS listeners of ListenerSets (see envoy.RunGlobalFilter). TCP and TLS streams
-// refuse their addresses, and ignore the rest.
+// The global policies of a Gateway form one Extension resource, which the Gateway's connection managers run as their
+// first filter. So a change to the policies touches no route, except on the HTTPS listeners of ListenerSets (see
+// envoy.RunGlobalFilter). TCP and TLS listeners enforce only the policies' address lists, and ignore the other
+// settings.
 
 // globals are the global policies of a Gateway.
 type globals struct {
 	policies []*record.GlobalPolicy // in the order in which requests pass them
-	// unknown means that a further one cannot be read. There is no Extension then, so proxies keep the one that they
-	// have, and new ones wait.
-	unknown bool
+	// incomplete means that some global policy cannot be read. No Extension is served then, so running proxies keep
+	// their current Extension, and new proxies wait.
+	incomplete bool
 
-	extension, ofRoutes []byte // see envoy.GlobalConfigs
-	version             string // hash of extension
+	extension, routeConfig []byte // see envoy.GlobalConfigs
+	version                string // hash of extension
 }
 
-// afterGlobals makes routes wait until the proxy has accepted the same filters in the Extension. If it rejected the
-// routes instead, their owners would be blamed.
-var afterGlobals = &resource.After{Extension: envoy.GlobalFilter}
+// afterGlobalFilter holds routes back until the proxy has accepted the same filters in the Extension. If the proxy
+// rejected the filters as a part of the routes, the routes' owners would be blamed.
+var afterGlobalFilter = &resource.After{Extension: envoy.GlobalFilter}
 
 // hasGlobalsInRoutes reports whether the RouteConfiguration of a listener carries the global policies.
 func (l *listener) hasGlobalsInRoutes() bool { return l.set != nil && l.Protocol == protocolHTTPS }
 
-// markGlobal marks what a rollout, or the labels of a cluster, may affect. next is nil for a deletion.
+// markGlobal marks the fleets and statuses that may be affected by a change to a global rollout or to a cluster's
+// labels. next is nil for a deletion.
 func (s *State) markGlobal(k record.Key, next *entry, w *work) {
 	delete(s.globals, k)
 	if next != nil && k.Kind == record.KindGlobal {
@@ -49,23 +51,23 @@ func (s *State) markGlobal(k record.Key, next *entry, w *work) {
 	}
 }
 
-func (s *State) labelsOf(cluster string) *entry {
+func (s *State) clusterLabelsEntry(cluster string) *entry {
 	return s.entries[record.Key{Kind: record.KindCluster, Name: cluster}]
 }
 
-// unlabelled is selectable without the Gateway's own labels.
-func (s *State) unlabelled(gateway record.Key) Selectable {
+// selectableWithoutLabels is like selectable, but omits the Gateway's own labels.
+func (s *State) selectableWithoutLabels(gateway record.Key) Selectable {
 	out := Selectable{Cluster: gateway.Cluster,
 		Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
-	if c := liveAs[record.ClusterLabels](s.labelsOf(gateway.Cluster)); c != nil {
+	if c := liveAs[record.ClusterLabels](s.clusterLabelsEntry(gateway.Cluster)); c != nil {
 		out.ClusterLabels = c.Labels
 	}
 	return out
 }
 
 func (s *State) selectable(g *gateway) Selectable {
-	out := s.unlabelled(g.key)
-	out.Labels, out.labelled = [2]map[string]string{g.record.Labels, g.record.Labels}, true
+	out := s.selectableWithoutLabels(g.key)
+	out.Labels, out.labelsKnown = [2]map[string]string{g.record.Labels, g.record.Labels}, true
 	if newest := s.entries[g.key].cur; newest.err == nil {
 		out.Labels[0] = newest.value.(*record.Gateway).Labels
 	}
@@ -76,9 +78,9 @@ func (s *State) selectable(g *gateway) Selectable {
 func (s *State) globalsOf(g *gateway) (out globals) {
 	for k := range s.globals {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
-			out.unknown = true
+			out.incomplete = true
 		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectable(g).IsSelectedBy(p) {
-			out.policies = append(out.policies, g.addressing.closeGlobal(p))
+			out.policies = append(out.policies, g.addressing.failClosedGlobal(p))
 		}
 	}
 	slices.SortFunc(out.policies, func(a, b *record.GlobalPolicy) int {
@@ -87,7 +89,8 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 	return out
 }
 
-// rankGlobal puts blocks first, so that a blocked client neither fills the log nor uses up a limit.
+// rankGlobal returns the sort rank of a global policy. Blocking policies come first, so that a blocked client neither
+// fills the log nor uses up a rate limit.
 func rankGlobal(p *record.GlobalPolicy) int {
 	switch {
 	case p.Attached.Guard.Reports:
@@ -98,21 +101,22 @@ func rankGlobal(p *record.GlobalPolicy) int {
 	return 0
 }
 
-// flushGlobals updates the Extension. It has no Parts, because the search for a rejected part would send proxies trials
-// that lack a policy. The leader answers its rejection instead.
+// flushGlobals updates the Extension. The Extension has no Parts, because the search for a rejected part would send
+// proxies trial configurations that lack a policy. The leader handles a rejection of the Extension instead.
 func (g *gateway) flushGlobals(s *State) {
 	if !g.applies(format.GlobalPolicies) {
 		return
 	}
-	if next := s.globalsOf(g); g.globals.version == "" || next.unknown ||
+	if next := s.globalsOf(g); g.globals.version == "" || next.incomplete ||
 		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobal) {
-		if !slices.EqualFunc(next.closed(), g.globals.closed(), sameGlobal) { // The statuses of all routes change.
+		if !slices.EqualFunc(next.failClosedPolicies(), g.globals.failClosedPolicies(), sameGlobal) {
+			// The statuses of all routes change.
 			g.overruling = slices.AppendSeq(g.overruling, s.attached[g.key].All())
 		}
 		g.setGlobals(next)
 	}
 	switch {
-	case g.globals.unknown || !g.serves(protocolHTTP, protocolHTTPS):
+	case g.globals.incomplete || !g.servesAny(protocolHTTP, protocolHTTPS):
 		g.withdraw(resource.Extension, envoy.GlobalFilter)
 	case g.made[resourceKey{resource.Extension, envoy.GlobalFilter}].Version != g.globals.version:
 		g.offer(resource.Resource{Type: resource.Extension, Name: envoy.GlobalFilter, Version: g.globals.version,
@@ -120,43 +124,47 @@ func (g *gateway) flushGlobals(s *State) {
 	}
 }
 
-// sameGlobal reports whether a and b are the same policy. It compares closed ones by value, since they are copies.
+// sameGlobal reports whether a and b are the same policy. It compares fail-closed policies by value, because they are
+// copies.
 func sameGlobal(a, b *record.GlobalPolicy) bool {
-	return a == b || isClosed(a) && isClosed(b) && reflect.DeepEqual(a, b)
+	return a == b || globalFailsClosed(a) && globalFailsClosed(b) && reflect.DeepEqual(a, b)
 }
 
-func isClosed(p *record.GlobalPolicy) bool { return p.Attached.Guard.Problem != nil }
+func globalFailsClosed(p *record.GlobalPolicy) bool { return p.Attached.Guard.Problem != nil }
 
-// closed returns the policies that refuse every request because the Gateway cannot determine client addresses.
-func (g globals) closed() []*record.GlobalPolicy { return filter(g.policies, isClosed) }
+// failClosedPolicies returns the policies that deny every request because the Gateway cannot determine client
+// addresses.
+func (g globals) failClosedPolicies() []*record.GlobalPolicy {
+	return filter(g.policies, globalFailsClosed)
+}
 
-// closing returns a problem if a closed policy applies to one of a route's bindings, and nil otherwise.
-func (g globals) closing(bindings []binding) *record.Problem {
-	for _, p := range g.closed() {
+// denialProblem returns a problem if a fail-closed policy applies to one of a route's bindings, and nil otherwise.
+func (g globals) denialProblem(bindings []binding) *record.Problem {
+	for _, p := range g.failClosedPolicies() {
 		if slices.ContainsFunc(bindings, func(b binding) bool {
 			return b.listener.http() || p.Attached.Guard.Addresses != nil && b.listener.Protocol != protocolUDP
 		}) {
-			why := routeClosed("InvalidParameters", "the global "+p.Attached.Guard.Problem.Message)
+			why := routeDeniedProblem("InvalidParameters", "the global "+p.Attached.Guard.Problem.Message)
 			return new(why.CausedBy(record.CodeAddressesUnknown, p.Attached.Policy.AsCause()))
 		}
 	}
 	return nil
 }
 
-// setGlobals replaces the global policies, and marks the streams and routes that this changes.
+// setGlobals replaces the global policies, and marks the affected L4 filter chains and RouteConfigurations as dirty.
 func (g *gateway) setGlobals(next globals) {
 	var filters [][]byte
 	for _, p := range next.policies {
 		filters = append(filters, p.Filters...)
 	}
 	extension, ofRoutes, err := envoy.GlobalConfigs(filters)
-	next.unknown = next.unknown || err != nil
-	if !next.unknown {
-		next.extension, next.ofRoutes, next.version = extension, ofRoutes, record.Hash(extension)
+	next.incomplete = next.incomplete || err != nil
+	if !next.incomplete {
+		next.extension, next.routeConfig, next.version = extension, ofRoutes, record.Hash(extension)
 	}
 	old := g.globals
 	g.globals = next
-	if next.version == old.version && !next.unknown {
+	if next.version == old.version && !next.incomplete {
 		return
 	}
 	if !reflect.DeepEqual(next.addresses(), old.addresses()) {
@@ -171,21 +179,22 @@ func (g *gateway) setGlobals(next globals) {
 	}
 }
 
-// withGlobals returns the resource of a configuration as it is served. All tenants share the bytes that this adds.
+// withGlobals returns the RouteConfiguration as it is served, with the global policies appended if it needs them. All
+// tenants share the appended bytes.
 func (c *config) withGlobals() resource.Resource {
 	r, all := c.resource, &c.gateway.globals
-	if !c.hasGlobals || all.ofRoutes == nil && !all.unknown {
+	if !c.hasGlobals || all.routeConfig == nil && !all.incomplete {
 		return r
 	}
-	r.Bytes, r.Version = append(slices.Clip(r.Bytes), all.ofRoutes), record.Hash([]byte(r.Version+all.version))
-	r.After = afterGlobals
+	r.Bytes, r.Version = append(slices.Clip(r.Bytes), all.routeConfig), record.Hash([]byte(r.Version+all.version))
+	r.After = afterGlobalFilter
 	return r
 }
 
-// serves reports whether a listener with one of some protocols is served.
-func (g *gateway) serves(protocols ...string) bool {
+// servesAny reports whether the Gateway serves a listener with any of the given protocols.
+func (g *gateway) servesAny(protocols ...string) bool {
 	for _, p := range g.ports {
-		if slices.ContainsFunc(protocols, func(protocol string) bool { return p.serving[protocol] > 0 }) {
+		if slices.ContainsFunc(protocols, func(protocol string) bool { return p.servedByProtocol[protocol] > 0 }) {
 			return true
 		}
 	}

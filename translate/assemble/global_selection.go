@@ -9,27 +9,29 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Selectable is a Gateway as global policies see it.
+// Selectable holds the attributes by which global policies select a Gateway.
 type Selectable struct {
 	Cluster, Fleet string
 	ClusterLabels  map[string]string
-	// Labels are those of its newest version, and of the one that is served. A selector needs to match only one.
-	Labels   [2]map[string]string
-	labelled bool // false = Labels are unknown, so any selector matches
+	// Labels holds the labels of the Gateway's newest version and of its served version. A selector needs to match only
+	// one of the two.
+	Labels      [2]map[string]string
+	labelsKnown bool // if false, any Gateway selector matches
 }
 
-// IsSelectedBy reports whether a version applies to the Gateway. p may be nil.
+// IsSelectedBy reports whether a version of a global policy applies to the Gateway. p may be nil.
 func (g Selectable) IsSelectedBy(p *record.GlobalPolicy) bool {
 	return p != nil && SelectsCluster(p, g.Cluster, g.ClusterLabels) &&
-		(!g.labelled || selectsLabels(p.Gateways, g.Labels[0]) || selectsLabels(p.Gateways, g.Labels[1]))
+		(!g.labelsKnown || selectsLabels(p.Gateways, g.Labels[0]) || selectsLabels(p.Gateways, g.Labels[1]))
 }
 
-// SelectsCluster is like IsSelectedBy, for a cluster with some labels.
+// SelectsCluster reports whether a policy selects the cluster with the given name and labels.
 func SelectsCluster(p *record.GlobalPolicy, name string, own map[string]string) bool {
 	return p.Clusters == "" || selectsLabels(p.Clusters, labels.Merge(own, labels.Set{record.LabelCluster: name}))
 }
 
-// selectsLabels fails closed: a selector that cannot be parsed selects everything.
+// selectsLabels reports whether a selector matches the labels. It fails closed: a selector that cannot be parsed
+// selects everything.
 func selectsLabels(selector string, set labels.Set) bool {
 	if selector == "" {
 		return true
@@ -38,8 +40,8 @@ func selectsLabels(selector string, set labels.Set) bool {
 	return err != nil || parsed.Matches(set)
 }
 
-// RolloutWithin returns a rollout that has the same effect in one cluster, and says nothing about the others. It
-// returns nil if no version selects the cluster.
+// RolloutWithin returns a rollout that has the same effect as r in one cluster, and reveals nothing about other
+// clusters. It returns nil if no version of the policy selects the cluster.
 func RolloutWithin(r *record.GlobalRollout, cluster string, own map[string]string) *record.GlobalRollout {
 	out := &record.GlobalRollout{Waiting: []string{cluster}, Before: map[string]string{}}
 	add := func(fleet string) {

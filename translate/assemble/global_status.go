@@ -13,31 +13,33 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// GlobalTarget is a Gateway that serves clients, as the rollout of a global policy sees it.
+// GlobalTarget describes a Gateway that serves clients, for the rollout of a global policy.
 type GlobalTarget struct {
 	Selectable
-	// Index is that of the last change of the rollout, of the Gateway, or of the labels of its cluster.
+	// Index is the log index of the last change to the rollout, the Gateway, or the labels of its cluster.
 	Index   uint64
-	Version string // of its Extension envoy.GlobalFilter, "" = it has none
-	// HTTP, Streams and Datagrams say which kinds of listeners it has.
+	Version string // version of the Gateway's envoy.GlobalFilter Extension; empty if there is none
+	// HTTP, Streams and Datagrams say whether the Gateway has HTTP(S), TCP or TLS, and UDP listeners.
 	HTTP, Streams, Datagrams bool
-	CountsGlobally           bool // it has a rate limit service
-	// Outdated means that its proxies run a version from before format.GlobalPolicies, or that it is withheld.
+	CountsGlobally           bool // the Gateway has a rate limit service
+	// Outdated means that the Gateway's proxies run a configuration from before format.GlobalPolicies, or that the
+	// Gateway's configuration is withheld.
 	Outdated  bool
-	EastWest  bool // it also has a listener for other clusters, which runs no policy
-	Rewriting int  // the number of its routes that rewrite paths
+	EastWest  bool // the Gateway also has an east-west listener, which runs no policy
+	Rewriting int  // the number of the Gateway's routes that rewrite paths
 
-	addressing addressing
-	edge       envoy.Edge
+	clientIP addressing
+	edge     envoy.Edge
 }
 
-// WrongInput returns why a policy does not get a header that it reads, or may not get the addresses of the Gateway's
-// clients; "" = it gets all. behindService says whether the fleet runs behind a Service that Fleetgate has created.
+// WrongInput returns why a policy does not receive a header that it reads, or may not see the real addresses of the
+// Gateway's clients. It returns "" if the policy gets all its input. behindService says whether the fleet runs behind a
+// Service that Fleetgate has created.
 func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
-	if why := t.wrongAddresses(g, behindService); why != "" || !t.HTTP {
+	if why := t.whyWrongClientIP(g, behindService); why != "" || !t.HTTP {
 		return why
 	}
-	for _, r := range headerplan.OfPolicy("", g.Headers).Reads {
+	for _, r := range headerplan.PolicyCheck("", g.Headers).Reads {
 		if why := t.edge.WhyDropped(r.Header, false); why != "" {
 			return fmt.Sprintf("header %q never reaches its %s, because %s", r.Header, r.Field, why)
 		}
@@ -45,16 +47,16 @@ func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
 	return ""
 }
 
-func (t GlobalTarget) wrongAddresses(g *record.Guard, behindService bool) string {
+func (t GlobalTarget) whyWrongClientIP(g *record.Guard, behindService bool) string {
 	switch {
 	case !g.ReadsAddress():
 		return ""
-	case t.addressing.doubt.reason != "" || !behindService:
-		return t.addressing.doubt.message
+	case t.clientIP.whyUnreliable.reason != "" || !behindService:
+		return t.clientIP.whyUnreliable.message
 	case t.Streams && g.Addresses != nil:
-		return t.addressing.ofStreams
+		return t.clientIP.whyHiddenL4
 	}
-	return t.addressing.ofRequests
+	return t.clientIP.whyHiddenHTTP
 }
 
 // GlobalNames returns the names of the global policies that have a rollout, sorted.
@@ -68,7 +70,8 @@ func (s *State) GlobalNames() (out []string) {
 	return out
 }
 
-// GlobalRollout returns the rollout of a global policy with its index, or nil and 0, and all Gateways.
+// GlobalRollout returns the rollout of a global policy and its index, or nil and 0 if there is no rollout. It also
+// returns all Gateways that serve clients.
 func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint64, all []GlobalTarget) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -78,12 +81,12 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 	for _, k := range slices.SortedFunc(maps.Keys(s.fleets), record.Key.Compare) {
 		g := s.fleets[k].gateway
 		t := GlobalTarget{Selectable: s.selectable(g), Index: max(index, s.entries[k].cur.Index),
-			Version: g.globals.version, HTTP: g.serves(protocolHTTP, protocolHTTPS),
-			Streams: g.serves(protocolTCP, protocolTLS), Datagrams: g.serves(protocolUDP),
+			Version: g.globals.version, HTTP: g.servesAny(protocolHTTP, protocolHTTPS),
+			Streams: g.servesAny(protocolTCP, protocolTLS), Datagrams: g.servesAny(protocolUDP),
 			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil,
-			EastWest: g.serves(protocolEastWest), Rewriting: len(g.rewriting), addressing: g.addressing,
+			EastWest: g.servesAny(protocolEastWest), Rewriting: len(g.rewriting), clientIP: g.addressing,
 			edge: g.edge()}
-		if e := s.labelsOf(k.Cluster); e != nil {
+		if e := s.clusterLabelsEntry(k.Cluster); e != nil {
 			t.Index = max(t.Index, e.cur.Index)
 		}
 		if t.HTTP || t.Streams || t.Datagrams {
@@ -91,7 +94,7 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 		}
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(s.held), record.Key.Compare) {
-		all = append(all, GlobalTarget{HTTP: true, Outdated: true, Selectable: s.unlabelled(k)})
+		all = append(all, GlobalTarget{HTTP: true, Outdated: true, Selectable: s.selectableWithoutLabels(k)})
 	}
 	return r, index, all
 }
@@ -108,7 +111,7 @@ func (s *State) GlobalPolicies(gateway record.Key) (out []Applied) {
 	return out
 }
 
-// rolloutOf returns the rollout of the AccessPolicy with a record, nil = it has none.
+// rolloutOf returns the rollout of the AccessPolicy with key k, or nil if there is none.
 func (s *State) rolloutOf(k record.Key, p *record.Policy) *record.GlobalRollout {
 	r := liveAs[record.GlobalRollout](s.entries[record.Key{Kind: record.KindGlobal, Name: p.Object.Name}])
 	if r == nil || r.Source != k {
@@ -117,14 +120,14 @@ func (s *State) rolloutOf(k record.Key, p *record.Policy) *record.GlobalRollout 
 	return r
 }
 
-// globalConditions returns the conditions of a global policy, whose rollout may be nil. They include Programmed only if
-// a fleet has failed; otherwise ACKs decide.
+// globalConditions returns the conditions of a global policy. The rollout r may be nil. The conditions include
+// Programmed only if a fleet has failed. Otherwise the proxies' ACKs determine that condition.
 func globalConditions(p *record.Policy, r *record.GlobalRollout) []metav1.Condition {
 	out := policyConditions(p)
 	if r == nil || len(r.Failed) == 0 {
 		return out
 	}
 	fleet := slices.Min(slices.Collect(maps.Keys(r.Failed)))
-	why := lapse{reason: "Stopped", message: "Gateway " + fleet + ": " + r.Failed[fleet]}
+	why := policyGap{reason: "Stopped", message: "Gateway " + fleet + ": " + r.Failed[fleet]}
 	return append(out, why.condition(p.Object))
 }

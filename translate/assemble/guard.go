@@ -8,29 +8,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The policies of a Gateway and of a ListenerSet apply to the hosts of their listeners. Their records hold them
-// compiled, and this file combines them: access adds up, and of other settings the most specific one wins.
+// The policies of a Gateway or a ListenerSet apply to the hosts of its listeners. The records hold the policies in
+// compiled form, and this file combines them. The AccessPolicies of both objects apply together. For all other
+// settings, the most specific policy wins.
 
 // listenerPolicies are the policies that apply to a listener.
 type listenerPolicies struct {
-	access  []*record.Attached // the Gateway's, then the ListenerSet's
-	traffic []*record.Attached // the most specific one last
-	behind  bool               // a newer version of its owner restricts access otherwise, but is not live
-	// planned means that the policies say what they do with headers. Then the first ofGateway of access are those of
-	// the Gateway, if the listener belongs to a ListenerSet.
-	planned   bool
-	ofGateway int
+	access  []*record.Attached // the Gateway's policies, then the ListenerSet's
+	traffic []*record.Attached // from least to most specific
+	stale   bool               // the owner has a newer version with different restrictions that is not live
+	// hasHeaderPlan means that the policies declare how they use headers. If so, and if the listener belongs to a
+	// ListenerSet, the first gatewayCount elements of access are the Gateway's policies.
+	hasHeaderPlan bool
+	gatewayCount  int
 }
 
-// add adds what the policies of one owner say about a listener, "" = about the listeners of others.
+// add adds the policies that one owner has for the named listener. An empty name selects the policies that a Gateway
+// passes on to the listeners of its ListenerSets.
 func (p *listenerPolicies) add(owner live, listener string) {
 	policies := policiesOf(owner.decoded)
 	guards := record.GuardsOf(policies, listener)
 	p.access = slices.Concat(p.access, record.ReportsOf(policies, listener), guards)
 	if access, newest := protectionOf(owner.stricter); record.GuardOf(newest, listener) != nil {
-		p.behind = p.behind || !sameGuards(guards, record.GuardsOf(newest, listener))
+		p.stale = p.stale || !sameAccessPolicies(guards, record.GuardsOf(newest, listener))
 	} else if access == record.ReasonNotEnforced {
-		p.behind = true // it is closed in place of its policies
+		p.stale = true // The newest version fails closed instead of listing its policies.
 	}
 	for _, section := range slices.Compact([]string{"", listener}) {
 		for i := range policies {
@@ -41,27 +43,31 @@ func (p *listenerPolicies) add(owner live, listener string) {
 	}
 }
 
-func sameGuards(x, y []*record.Attached) bool { return slices.EqualFunc(x, y, sameGuard) }
+func sameAccessPolicies(x, y []*record.Attached) bool {
+	return slices.EqualFunc(x, y, sameAccessPolicy)
+}
 
-// sameGuard reports whether two compiled AccessPolicies admit the same requests. They also do if a new compiler has
-// only given the record of their server another name, for which the new one may have to wait.
-func sameGuard(a, b *record.Attached) bool {
+// sameAccessPolicy reports whether two compiled AccessPolicies allow the same requests. They also count as the same if
+// a new compiler has only renamed the record of their authorization server. The new version may have to wait for the
+// renamed record.
+func sameAccessPolicy(a, b *record.Attached) bool {
 	x, y := ofKind(a.Guard.Refs, record.KindBackend), ofKind(b.Guard.Refs, record.KindBackend)
 	return a.Guard.Digest == b.Guard.Digest || a.Policy == b.Policy && len(x) > 0 && len(y) > 0 && !slices.Equal(x, y)
 }
 
 func (p listenerPolicies) equal(q listenerPolicies) bool {
-	return p.behind == q.behind && slices.Equal(p.access, q.access) && slices.Equal(p.traffic, q.traffic)
+	return p.stale == q.stale && slices.Equal(p.access, q.access) && slices.Equal(p.traffic, q.traffic)
 }
 
-// policiesFor returns the policies of a listener, nil = those that every listener without its own has.
+// policiesFor returns the policies of a listener. If l is nil, it returns the policies that apply to every listener
+// that has no policies of its own.
 func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	if l == nil || l.set != nil {
 		out.add(g.live, "")
 	}
-	out.planned = g.applies(format.HeadersOfPolicies)
-	if out.planned {
-		out.ofGateway = len(out.access)
+	out.hasHeaderPlan = g.applies(format.HeadersOfPolicies)
+	if out.hasHeaderPlan {
+		out.gatewayCount = len(out.access)
 	}
 	switch {
 	case l == nil:
@@ -70,29 +76,29 @@ func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	default:
 		out.add(g.live, l.Name)
 	}
-	out.behind = out.behind || l != nil && g.lags(l)
+	out.stale = out.stale || l != nil && g.hasStaleRestrictions(l)
 	return out
 }
 
-// filters returns what the hosts of a listener run: its policies, and then its own filters. It returns nil if that is
-// nothing.
+// filters returns the filters that run for the hosts of a listener: first its policies, and then its own filters. It
+// returns nil if there is nothing to run.
 func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	if own == nil && p.equal(listenerPolicies{}) {
 		return nil
 	}
-	out := &listenerFilters{policies: p, passed: inheritanceOf(p.traffic)}
-	if p.behind {
-		out.close(notEnforced(untilNewest))
+	out := &listenerFilters{policies: p, passed: inheritedSettingsOf(p.traffic)}
+	if p.stale {
+		out.close(notEnforcedProblem(msgDeniedUntilNewest))
 	}
-	out.crowded = !p.leaveRoom(own)
-	stages := out.addOwner(&out.owners[0], p.access[:p.ofGateway], nil)
-	stages = append(stages, out.addOwner(&out.owners[1], p.access[p.ofGateway:], own)...)
-	first := envoy.SlotsBeforeCORS // preflights carry no credentials
+	out.crowded = !p.fitInSlots(own)
+	stages := out.addOwnerChecks(&out.owners[0], p.access[:p.gatewayCount], nil)
+	stages = append(stages, out.addOwnerChecks(&out.owners[1], p.access[p.gatewayCount:], own)...)
+	first := envoy.SlotsBeforeCORS // CORS preflights carry no credentials, so the checks run after CORS.
 	if own != nil {
 		first, out.reroutes, out.closed = 0, true, out.closed || len(own.Run) == 0
 	}
 	if first+len(stages) > envoy.ListenerSlots {
-		out.close(notEnforced(
+		out.close(notEnforcedProblem(
 			"nobody may enter, because it has too many filters beside its AccessPolicies: remove some"))
 	}
 	out.filters = envoy.InListenerSlots(first, stages)
@@ -109,8 +115,8 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	return out
 }
 
-// leaveRoom reports whether the slots of a listener hold all its AccessPolicies beside its own filters.
-func (p listenerPolicies) leaveRoom(own *record.Filters) bool {
+// fitInSlots reports whether all AccessPolicies of a listener fit into its filter slots together with its own filters.
+func (p listenerPolicies) fitInSlots(own *record.Filters) bool {
 	taken := envoy.SlotsBeforeCORS
 	if own != nil {
 		taken = len(own.Run)
@@ -121,9 +127,9 @@ func (p listenerPolicies) leaveRoom(own *record.Filters) bool {
 	return taken <= envoy.ListenerSlots
 }
 
-const untilNewest = "nobody may enter until the newest version, which restricts access otherwise, is served"
+const msgDeniedUntilNewest = "nobody may enter until the newest version, which restricts access otherwise, is served"
 
-func notEnforced(message string) record.Problem {
+func notEnforcedProblem(message string) record.Problem {
 	return record.Problem{Condition: "ResolvedRefs", Reason: record.ReasonNotEnforced, Message: message, Rule: -1}
 }
 
@@ -144,13 +150,13 @@ func protectionOf(d *decoded) (access string, policies []record.Attached) {
 	return record.AccessOf(owner.Access, owner.Problems), owner.Policies
 }
 
-// weaker reports whether an earlier content may admit requests that the newest one does not.
+// weaker reports whether the earlier content d may allow requests that the newest content denies.
 func (d *decoded) weaker(newest *decoded) bool {
 	want, guards := protectionOf(newest)
 	have, had := protectionOf(d)
 	lost := func(a record.Attached) bool {
 		return a.Enforces() && !slices.ContainsFunc(had, func(b record.Attached) bool {
-			return b.Enforces() && sameGuard(&a, &b)
+			return b.Enforces() && sameAccessPolicy(&a, &b)
 		})
 	}
 	return want != "" && (have != want || want == record.ReasonNotEnforced || slices.ContainsFunc(guards, lost))
@@ -161,7 +167,8 @@ func ofKind(keys []record.Key, kind record.Kind) []record.Key {
 	return filter(keys, func(k record.Key) bool { return k.Kind == kind })
 }
 
-// countCredentials adds to the numbers of uses of the sealed credentials among some records.
+// countCredentials adds more to the use count of each encrypted credential among refs, and marks the credential as
+// dirty.
 func (g *gateway) countCredentials(refs []record.Key, more int) {
 	for _, k := range refs {
 		if k.Kind != record.KindSecret {
@@ -174,7 +181,8 @@ func (g *gateway) countCredentials(refs []record.Key, more int) {
 	}
 }
 
-// countPolicies counts a route that enters or leaves a configuration.
+// countPolicies updates the counts of policies and credentials when a route enters (more is 1) or leaves (more is -1) a
+// RouteConfiguration.
 func (c *config) countPolicies(s *served, more int) {
 	if len(s.route.Policies) > 0 {
 		c.withPolicies += more

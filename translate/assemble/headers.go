@@ -21,7 +21,7 @@ func (a *attachment) droppedHeaders(r *record.Route) (out []record.Problem) {
 				continue // most routes need not be unmarshalled
 			}
 			for _, message := range edge.Unreceived(m.Bytes, filtered) {
-				out = append(out, headerDropped(i, message))
+				out = append(out, headerDroppedProblem(i, message))
 			}
 		}
 	}
@@ -35,13 +35,13 @@ func (l *listener) droppedHeaders(edge envoy.Edge) (out []record.Problem) {
 	}
 	for _, f := range l.Filters.Run {
 		for _, message := range edge.UnreceivedByFilter(f.Config) {
-			out = append(out, headerDropped(-1, message))
+			out = append(out, headerDroppedProblem(-1, message))
 		}
 	}
 	return out
 }
 
-func headerDropped(rule int, message string) record.Problem {
+func headerDroppedProblem(rule int, message string) record.Problem {
 	return record.Problem{Condition: record.ConditionHeadersEffective, Reason: "HeaderDropped", Message: message,
 		Rule: rule}
 }

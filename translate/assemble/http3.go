@@ -13,18 +13,18 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// With HTTP/3, an HTTPS port has a second Envoy listener, whose chains lead to the same RouteConfigurations. It has the
-// name of the UDP port's listener: if one of the two takes the place of the other, Envoy would reject a second name for
-// the same address.
+// With HTTP/3, an HTTPS port has a second Envoy listener, whose filter chains use the same RouteConfigurations. This
+// QUIC listener has the same name as a UDP listener on that port would have. One may replace the other, and Envoy would
+// reject a second name for the same address.
 
-// http3UpTo is the number of a port's HTTPS listeners up to which those of ListenerSets have HTTP/3. A QUIC chain must
-// contain its connection manager (see envoy.DiscoveredChain for the cost). With more, the first ones keep their chains,
-// and so their connections, but no longer advertise them.
+// http3UpTo is the largest number of HTTPS listeners on a port for which ListenerSets get HTTP/3. The limit exists
+// because a QUIC chain must inline its connection manager (see envoy.DiscoveredChain for the cost). Above the limit,
+// the first listeners keep their QUIC chains and connections, but no longer advertise HTTP/3.
 const http3UpTo = 200
 
-const reasonTooMany = "TooManyListeners"
+const reasonTooManyListeners = "TooManyListeners"
 
-// transport is what carries the connections of a filter chain.
+// transport is the transport protocol of a filter chain.
 type transport int
 
 const (
@@ -32,13 +32,14 @@ const (
 	overQUIC
 )
 
-// http3Verdict says which HTTPS listeners of a port have HTTP/3. The zero value: the fleet asks for none.
-type http3Verdict struct {
-	own, sets       bool   // the Gateway's listeners have it, and those of ListenerSets
-	reason, message string // why the others have not
+// http3Support describes which HTTPS listeners of a port have HTTP/3. The zero value means that the fleet does not ask
+// for HTTP/3.
+type http3Support struct {
+	forGateway, forListenerSets bool   // whose listeners have HTTP/3
+	reason, message             string // why the remaining listeners lack HTTP/3
 }
 
-// http3 returns the settings of HTTP/3, nil = the fleet has none.
+// http3 returns the HTTP/3 settings, or nil if the fleet does not use HTTP/3.
 func (g *gateway) http3() *record.HTTP3 {
 	if i := g.record.Infrastructure; i != nil && i.Edge != nil {
 		return i.Edge.HTTP3
@@ -46,65 +47,66 @@ func (g *gateway) http3() *record.HTTP3 {
 	return nil
 }
 
-// http3Of decides on HTTP/3 for a port whose listeners have been judged.
-func (g *gateway) http3Of(p *port) http3Verdict {
+// decideHTTP3 decides which listeners of a port get HTTP/3. The listeners must already be validated.
+func (g *gateway) decideHTTP3(p *port) http3Support {
 	if g.http3() == nil || p.udp {
-		return http3Verdict{}
+		return http3Support{}
 	}
 	udp := g.ports[p.name+udpSuffix]
-	switch v := g.http3Settings(p.clients); {
-	case !v.own:
+	switch v := g.http3AllowedBySettings(p.clients); {
+	case !v.forGateway:
 		return v
 	case udp != nil && udp.served():
-		return http3Verdict{reason: "PortInUse", message: "a UDP listener has the same port; give it another one"}
-	case g.yieldsToTLS(p):
-		return http3Verdict{reason: "TLSListener",
+		return http3Support{reason: "PortInUse", message: "a UDP listener has the same port; give it another one"}
+	case g.tlsBlocksHTTP3(p):
+		return http3Support{reason: "TLSListener",
 			message: "QUIC cannot reach the TLS listeners of this port; give them another one"}
-	case p.serving[protocolHTTPS] > g.http3UpTo:
-		return http3Verdict{own: true, reason: reasonTooMany, message: fmt.Sprintf(
+	case p.servedByProtocol[protocolHTTPS] > g.http3UpTo:
+		return http3Support{forGateway: true, reason: reasonTooManyListeners, message: fmt.Sprintf(
 			"the port has more than %d HTTPS listeners, so only those of the Gateway itself have HTTP/3", g.http3UpTo)}
 	default:
 		return v
 	}
 }
 
-// yieldsToTLS reports whether a port has a TLS listener for whose sake it has no HTTP/3. That of a ListenerSet does not
-// count, or one tenant could close the QUIC connections of all.
-func (g *gateway) yieldsToTLS(p *port) bool {
+// tlsBlocksHTTP3 reports whether a TLS listener prevents HTTP/3 on a port. A ListenerSet's TLS listener does not count,
+// because one tenant could then close the QUIC connections of all tenants.
+func (g *gateway) tlsBlocksHTTP3(p *port) bool {
 	if !g.applies(format.SharedPorts) {
-		return p.serving[protocolTLS] > 0
+		return p.servedByProtocol[protocolTLS] > 0
 	}
 	return slices.ContainsFunc(g.listeners, func(l *listener) bool {
 		return l.port == p && l.Protocol == protocolTLS && l.served()
 	})
 }
 
-// http3Settings is the part of http3Of that depends on the Gateway's record alone.
-func (g *gateway) http3Settings(c *clients) http3Verdict {
+// http3AllowedBySettings is the part of decideHTTP3 that depends only on the Gateway's record.
+func (g *gateway) http3AllowedBySettings(c *clients) http3Support {
 	switch edge := g.edge(); {
 	case c != nil:
-		return http3Verdict{reason: "ClientCertificates",
+		return http3Support{reason: "ClientCertificates",
 			message: "the port validates client certificates, which Fleetgate does only over TCP"}
 	case edge.ProxyProtocol != envoy.ProxyProtocolNone:
-		return http3Verdict{reason: "BehindProxy",
+		return http3Support{reason: "BehindProxy",
 			message: "the fleet has proxyProtocol, and QUIC cannot carry the address of a client that way"}
 	case edge.TrustedHops > 0 && !g.http3().BypassProxies:
-		return http3Verdict{reason: "BehindProxy",
+		return http3Support{reason: "BehindProxy",
 			message: "the fleet has numTrustedHops, and QUIC clients would bypass these proxies; " +
 				"use trustedCIDRs, or set http3.bypassProxies"}
 	}
-	return http3Verdict{own: true, sets: true}
+	return http3Support{forGateway: true, forListenerSets: true}
 }
 
 // hasHTTP3 reports whether a listener is served over QUIC too.
 func (l *listener) hasHTTP3() bool {
 	v := l.port.http3
-	return l.Protocol == protocolHTTPS && l.served() && (v.sets || v.own && l.set == nil)
+	return l.Protocol == protocolHTTPS && l.served() && (v.forListenerSets || v.forGateway && l.set == nil)
 }
 
 // yieldToHTTP3 refuses a ListenerSet's UDP listener on a port where the Gateway itself asks for HTTP/3.
 func (g *gateway) yieldToHTTP3(s *State, l *listener) {
-	if g.http3() == nil || l.set == nil || l.Protocol != protocolUDP || !g.http3Settings(s.clientsOf(g, l.Port)).own {
+	if g.http3() == nil || l.set == nil || l.Protocol != protocolUDP ||
+		!g.http3AllowedBySettings(s.clientsOf(g, l.Port)).forGateway {
 		return
 	}
 	if slices.ContainsFunc(g.record.Listeners,
@@ -117,7 +119,7 @@ func (g *gateway) yieldToHTTP3(s *State, l *listener) {
 	}
 }
 
-// tcpPort returns the TCP port with the number of a port, nil = none.
+// tcpPort returns the TCP port with the same number as p, or nil if there is none.
 func (g *gateway) tcpPort(p *port) *port {
 	if p.udp {
 		return g.ports[portName(g.fleet, p.number)]
@@ -125,9 +127,9 @@ func (g *gateway) tcpPort(p *port) *port {
 	return p
 }
 
-// settleHTTP3 decides on HTTP/3 for the ports that an update touched. It reports false if that changes for listeners
-// that were served before, since these have it in their routes and statuses.
-func (u *update) settleHTTP3() bool {
+// updateHTTP3 decides on HTTP/3 for the ports that an update touched. It returns false if the decision changes for
+// listeners that were already served, because their routes and statuses reflect the old decision.
+func (u *listenerUpdate) updateHTTP3() bool {
 	if u.g.http3() == nil {
 		return true
 	}
@@ -137,17 +139,18 @@ func (u *update) settleHTTP3() bool {
 		if p == nil {
 			continue
 		}
-		served := p.serving[protocolHTTPS] > 0
+		served := p.servedByProtocol[protocolHTTPS] > 0
 		if before, known := u.ports[p]; known {
 			served = slices.Contains(before.protocols, protocolHTTPS)
 		}
-		next := u.g.http3Of(p)
+		next := u.g.decideHTTP3(p)
 		p.http3, ok = next, ok && (!served || next == p.http3)
 	}
 	return ok
 }
 
-// altSvc returns what advertises HTTP/3 in the RouteConfigurations of a listener, nil = it has none.
+// altSvc returns the marshalled Alt-Svc header that advertises HTTP/3 in a listener's RouteConfigurations, or nil if
+// the listener has no HTTP/3.
 func (g *gateway) altSvc(l *listener) []byte {
 	if !l.hasHTTP3() {
 		return nil
@@ -155,17 +158,18 @@ func (g *gateway) altSvc(l *listener) []byte {
 	return envoy.AdvertiseHTTP3(cmp.Or(g.http3().Advertised[l.Port], l.Port))
 }
 
-// ownQUIC returns the QUIC chains of the Gateway's own listeners of a port, by form.
-func (g *gateway) ownQUIC(p *port, own []*listener) map[resource.Type]block {
-	if !p.http3.own {
+// gatewayQUICChains returns the QUIC chains of the Gateway's own listeners on a port, for each form of the Envoy
+// listener.
+func (g *gateway) gatewayQUICChains(p *port, own []*listener) map[resource.Type]block {
+	if !p.http3.forGateway {
 		return nil
 	}
 	out := map[resource.Type]block{}
 	for _, t := range g.forms.listeners() {
-		b := block{index: g.index, parts: g.parts[0], uses: g.usedBy(p)}
+		b := block{index: g.index, parts: g.parts[0], uses: g.sharedDependencies(p)}
 		for _, l := range filter(own, (*listener).hasHTTP3) {
 			b.uses = append(b.uses, l.secretNames()...)
-			_ = g.addInline(&b, l, t, overQUIC) // check has built their like before
+			_ = g.addInlineChains(&b, l, t, overQUIC) // check has already built equivalent chains.
 		}
 		out[t] = b
 	}
@@ -177,17 +181,18 @@ func (g *gateway) serveQUIC(l *listener) {
 	if l.hasHTTP3() {
 		g.putQUIC(l)
 	} else {
-		l.port.quic.remove(l.id) // keepFirstQUIC builds it again if it is among the first
+		l.port.quic.remove(l.id) // keepFirstQUIC rebuilds the chains if the listener is within the limit.
 	}
 }
 
 func (g *gateway) putQUIC(l *listener) {
 	b := block{index: l.block.index, parts: l.block.parts}
-	_ = g.addInline(&b, l, resource.Listener, overQUIC) // as in ownQUIC
+	_ = g.addInlineChains(&b, l, resource.Listener, overQUIC) // cannot fail; see gatewayQUICChains
 	l.port.quic.put(l.id, b)
 }
 
-// keepFirstQUIC gives a port with too many HTTPS listeners the QUIC chains of the first ones, and of no others.
+// keepFirstQUIC handles a port with too many HTTPS listeners. It keeps QUIC chains for the first http3UpTo listeners,
+// and removes the rest.
 func (g *gateway) keepFirstQUIC(p *port) {
 	missing := map[string]*listener{}
 	for l := range g.all() {
@@ -223,14 +228,14 @@ func (g *gateway) flushQUIC(p *port) {
 	for _, t := range listenerForms {
 		g.withdraw(t, name)
 	}
-	if p.http3.reason == reasonTooMany {
+	if p.http3.reason == reasonTooManyListeners {
 		g.keepFirstQUIC(p)
 	}
 	if !p.hasQUIC() {
 		return
 	}
 	head, tail, err := envoy.AroundChains(envoy.QUICListener(name, g.config.ListenAddress, p.number))
-	if err == nil { // check has built the TCP listener with the same address
+	if err == nil { // check has already built the TCP listener with the same address.
 		g.offerSocket(name, head, &p.quic, tail)
 	}
 }
@@ -240,11 +245,12 @@ func (p *port) hasQUIC() bool {
 	return p.quic.own[resource.Listener].chains > 0 || len(p.quic.buckets) > 0
 }
 
-// withHTTP3 adds the UDP ports of HTTP/3. Like other ports, they exist while their listeners wait for a certificate.
+// withHTTP3 adds the UDP ports for HTTP/3. Like other ports, they exist even while their listeners wait for a
+// certificate.
 func (g *gateway) withHTTP3(out Infrastructure) Infrastructure {
 	for _, tcp := range out.Ports {
 		p, udp := g.ports[portName(g.fleet, tcp.Number)], Port{Number: tcp.Number, UDP: true}
-		if tcp.UDP || !p.http3.own || p.kinds[protocolTLS] == 0 {
+		if tcp.UDP || !p.http3.forGateway || p.kinds[protocolTLS] == 0 {
 			continue
 		}
 		if !slices.Contains(out.Ports, udp) {

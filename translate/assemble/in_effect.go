@@ -7,17 +7,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// InEffect is the content of a record that proxies are served, which need not be its newest one.
+// InEffect is the content of a record that is served to proxies. It may not be the newest content.
 type InEffect struct {
 	Value      any    // *record.Route etc., by the kind of the key
 	Hash       string // hash of the whole content; Value lacks the parts of a route that assembly does not need
-	Pending    string // why the newest content is not fully served, "" = it is
+	Pending    string // why the newest content is not fully served; empty if it is
 	RolledBack bool
-	Degraded   bool // the matches of the route answer 500, and its streams are closed
+	Degraded   bool // the route responds with 500, and closes L4 connections
 }
 
-// InEffect returns the content of a record that a fleet is served, and false if there is none. For the fleet "", it
-// prefers a content that some fleet is served because it rejected that of the others.
+// InEffect returns the content of a record that is served to a fleet, and false if there is none. If fleet is empty, it
+// prefers the fallback content of a fleet that has rejected the content which the other fleets run.
 func (s *State) InEffect(fleet string, k record.Key) (InEffect, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -36,7 +36,7 @@ func (s *State) InEffect(fleet string, k record.Key) (InEffect, bool) {
 		Degraded: l.degraded}, true
 }
 
-// Keys returns the keys of all records of some kinds, in no order.
+// Keys returns the keys of all records of the given kinds, in no particular order.
 func (s *State) Keys(kinds ...record.Kind) (out []record.Key) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -9,10 +9,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy may be compiled into a target that cannot run it: east-west listeners run no policy, and streams only a part
-// of one. This file finds such targets, so that the policy does not say Programmed for them.
+// A policy may be compiled into a target that cannot run it. East-west listeners run no policy, and L4 listeners and
+// routes run only a part of a policy. This file finds these targets, so that the policy's status does not report
+// Programmed for them.
 
-func isStream(r *record.Route) bool {
+func isL4Route(r *record.Route) bool {
 	return r.Object.Kind != "HTTPRoute" && r.Object.Kind != "GRPCRoute"
 }
 
@@ -22,52 +23,55 @@ func (p listenerPolicies) has(policy record.Object) bool {
 		func(a *record.Attached) bool { return a.Policy == policy })
 }
 
-// isPublic reports whether a policy is an exception, whose only effect is to replace others.
-func isPublic(a record.Attached) bool { return a.Enforces() && !a.Restricts() }
+// isPublicPolicy reports whether an AccessPolicy allows all requests, so that its only effect is to replace other
+// policies.
+func isPublicPolicy(a record.Attached) bool { return a.Enforces() && !a.Restricts() }
 
-// actsOnStreams reports whether a policy changes what a TLS, TCP or UDP listener does.
-func actsOnStreams(a record.Attached) bool {
+// affectsL4 reports whether a policy changes what a TLS, TCP or UDP listener does.
+func affectsL4(a record.Attached) bool {
 	if a.Guard == nil {
 		return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return len(s.Cluster) > 0 })
 	}
-	return isPublic(a) || a.Enforces() && (a.Guard.Addresses != nil || a.RefusesStreams(false) != nil)
+	return isPublicPolicy(a) || a.Enforces() && (a.Guard.Addresses != nil || a.RefusesStreams(false) != nil)
 }
 
-// lapseOfStream returns why a policy has no effect on a route of streams, nil = it has, or the route is of another
-// kind.
-func lapseOfStream(r *record.Route, entries []record.Attached) *lapse {
-	if !isStream(r) || slices.ContainsFunc(entries, actsOnStreams) {
+// gapInL4Route returns why a policy has no effect on an L4 route. It returns nil if the policy has an effect, or if the
+// route is not an L4 route.
+func gapInL4Route(r *record.Route, entries []record.Attached) *policyGap {
+	if !isL4Route(r) || slices.ContainsFunc(entries, affectsL4) {
 		return nil
 	}
-	return &lapse{reason: ReasonNotServed, idle: true,
+	return &policyGap{reason: ReasonNotServed, harmless: true,
 		message: "the policy has only settings for HTTP requests: target another route"}
 }
 
-// passesToSets reports whether a policy with a target also applies to the ListenerSets that the Gateway may get.
-func (g *gateway) passesToSets(owner *listenerSet, section string) bool {
+// appliesToListenerSets reports whether a policy that targets this owner and section also applies to ListenerSets that
+// may attach to the Gateway.
+func (g *gateway) appliesToListenerSets(owner *listenerSet, section string) bool {
 	sets := g.record.AllowedListeners
 	return owner == nil && section == "" && sets != nil && sets.From != string(gatewayv1.NamespacesFromNone)
 }
 
-// lapseOfProtocols returns why a policy has no effect on the listeners that it targets, nil = it has on one of them.
-// Addresses that an east-west listener ignores always count, since their author may rely on them.
-func (g *gateway) lapseOfProtocols(owner *listenerSet, a record.Attached) (idle *lapse) {
-	acts := g.passesToSets(owner, a.Section)
+// gapInProtocols returns why a policy has no effect on the listeners that it targets, or nil if it affects at least
+// one. An address list that an east-west listener ignores is always reported, because the policy's author may rely on
+// it.
+func (g *gateway) gapInProtocols(owner *listenerSet, a record.Attached) (idle *policyGap) {
+	acts := g.appliesToListenerSets(owner, a.Section)
 	for _, l := range g.of(owner) {
 		switch {
 		case a.Section != "" && a.Section != l.Name:
 		case !g.policiesFor(l).has(a.Policy):
-			idle = &lapse{reason: "Overridden", idle: true,
+			idle = &policyGap{reason: "Overridden", harmless: true,
 				message: "each listener that could run it has an AccessPolicy of its own"}
-		case l.Protocol == protocolEastWest && !isPublic(a):
-			idle = &lapse{reason: ReasonNotServed, idle: !a.Enforces() || a.Guard.Addresses == nil,
+		case l.Protocol == protocolEastWest && !isPublicPolicy(a):
+			idle = &policyGap{reason: ReasonNotServed, harmless: !a.Enforces() || a.Guard.Addresses == nil,
 				message: fmt.Sprintf("listener %q serves other clusters, and runs no policy: name other listeners in "+
 					"sectionName, and restrict its addresses at its load balancer", l.Name)}
-			if !idle.idle {
+			if !idle.harmless {
 				return idle
 			}
-		case l.streams() && !actsOnStreams(a):
-			idle = &lapse{reason: ReasonNotServed, idle: true,
+		case l.streams() && !affectsL4(a):
+			idle = &policyGap{reason: ReasonNotServed, harmless: true,
 				message: fmt.Sprintf("listener %q has the protocol %s, and the policy has only "+
 					"settings for HTTP requests: target another listener", l.Name, l.Protocol)}
 		default:

@@ -12,15 +12,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// inheritance is what the TrafficPolicies of a listener change in each of its routes, because Envoy has no place for it
-// in a virtual host.
+// inheritance holds the settings of a listener's TrafficPolicies that must be copied into each route, because Envoy
+// cannot set them on a virtual host.
 type inheritance struct {
 	actions []*routev3.RouteAction // the most specific action comes first
 	grpcWeb bool                   // some policy sets gRPC-Web
 }
 
-// inheritanceOf returns what the routes of a listener with these policies inherit.
-func inheritanceOf(traffic []*record.Attached) (out inheritance) {
+// inheritedSettingsOf returns what the routes of a listener with these policies inherit.
+func inheritedSettingsOf(traffic []*record.Attached) (out inheritance) {
 	for _, a := range slices.Backward(traffic) {
 		for _, s := range a.Settings {
 			out.grpcWeb = out.grpcWeb || s.Filter == envoy.GRPCWebSlot
@@ -35,8 +35,9 @@ func inheritanceOf(traffic []*record.Attached) (out inheritance) {
 	return out
 }
 
-// inherit returns a marshalled Route with what it inherits from its listener. A GRPCRoute that switches gRPC-Web off
-// still matches such requests: otherwise they could reach its backend by a less specific route, past its AccessPolicy.
+// inherit returns a marshalled Route with the settings that it inherits from its listener. A GRPCRoute that turns
+// gRPC-Web off still matches gRPC-Web requests. Otherwise they could reach its backend through a less specific route,
+// and bypass its AccessPolicy.
 func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
 	if g == nil {
 		return b
@@ -50,8 +51,8 @@ func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
 		return b
 	}
 	switch {
-	case removes && g.policies.planned:
-		if headerplan.Postpone(&route, g.checks) != nil {
+	case removes && g.policies.hasHeaderPlan:
+		if headerplan.PostponeRemovals(&route, g.checks) != nil {
 			return b // The removals stay where they are. Envoy rejects such a route anyway.
 		}
 	case removes && g.reroutes:
@@ -71,7 +72,7 @@ func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
 	return b
 }
 
-// largeResponses returns the number of the route's matches that answer with more than envoy.UsualResponseSize.
+// largeResponses returns the number of the route's matches whose direct response exceeds envoy.UsualResponseSize.
 func (s *served) largeResponses() (n int) {
 	for _, rule := range s.route.Rules {
 		for i := range rule.Matches {

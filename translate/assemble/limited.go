@@ -11,11 +11,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Some settings cannot do their job beside others. The two may come from a route, its backends, its listener and its
-// Gateway, so they meet only here. The route is told, because one route must not mark a policy that many others share.
+// Some settings do not work in combination with other settings. The settings may come from a route, its backends, its
+// listener or its Gateway, so only assembly sees them together. The notice goes to the route's status, because one
+// route must not affect the status of a policy that many routes share.
 
-// meeting is a route on one Gateway.
-type meeting struct {
+// routeOnGateway is a route with its backends, as attached to one Gateway.
+type routeOnGateway struct {
 	*attachment
 	route    *record.Route
 	backends []routeBackend
@@ -24,15 +25,15 @@ type meeting struct {
 // routeBackend is a backend that a route refers to.
 type routeBackend struct {
 	*record.Backend
-	key    record.Key
-	hashed *record.Object                  // the policy that balances it by a key, nil = none
-	hash   *routev3.RouteAction_HashPolicy // that key
-	ejects *record.Object                  // the policy that detects its outliers, nil = none
+	key           record.Key
+	hashedBy      *record.Object                  // the policy that sets hash-based load balancing, or nil
+	hashKey       *routev3.RouteAction_HashPolicy // the key that is hashed
+	outlierPolicy *record.Object                  // the policy that sets outlier detection, or nil
 }
 
-// meetingOf returns a route with the records that it refers to, on the Gateway of an attachment.
-func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) meeting {
-	m := meeting{attachment: a, route: r}
+// meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.
+func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) routeOnGateway {
+	m := routeOnGateway{attachment: a, route: r}
 	for _, k := range refs {
 		if b := liveAs[record.Backend](s.entries[k]); b != nil && !b.Missing {
 			m.backends = append(m.backends, a.gateway.routeBackend(k, b))
@@ -41,13 +42,13 @@ func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) mee
 	return m
 }
 
-// limitedSettings returns a notice for each setting that another one limits in a rule of an HTTPRoute or a GRPCRoute.
-func (m meeting) limitedSettings() (out []record.Problem) {
-	concerned := m.mayLimit()
+// limitedSettings returns a notice for each setting in an HTTPRoute or GRPCRoute rule that another setting limits.
+func (m routeOnGateway) limitedSettings() (out []record.Problem) {
+	concerned := m.mayHaveLimitedSettings()
 	hasCORS := func(match record.Match) bool { return bytes.Contains(match.Bytes, []byte(envoy.CORSFilter)) }
 	for i, rule := range m.route.Rules {
 		if concerned || slices.ContainsFunc(rule.Matches, hasCORS) { // most routes need not be unmarshalled
-			out = append(out, m.ofRule(i)...)
+			out = append(out, m.ruleNotices(i)...)
 		}
 	}
 	return out
@@ -57,23 +58,23 @@ func (g *gateway) routeBackend(k record.Key, b *record.Backend) routeBackend {
 	out := routeBackend{Backend: b, key: k}
 	for _, c := range g.chosenSettings(k, b, false) {
 		if c.Field == record.FieldLoadBalancing && envoy.Hashes(c.Cluster) {
-			out.hashed, out.hash = new(c.policy), envoy.HashKey(c.Cluster)
+			out.hashedBy, out.hashKey = new(c.policy), envoy.HashKey(c.Cluster)
 		}
 		if c.Field == record.FieldOutliers && len(c.Cluster) > 0 {
-			out.ejects = new(c.policy)
+			out.outlierPolicy = new(c.policy)
 		}
 	}
 	return out
 }
 
-// mayLimit reports whether the route has a policy or a backend for which its rules must be examined.
-func (m meeting) mayLimit() bool {
+// mayHaveLimitedSettings reports whether the route has a policy or a backend that requires examining its rules.
+func (m routeOnGateway) mayHaveLimitedSettings() bool {
 	upgrades := func(a record.Attached) bool { return hasField(a, "upgrades") }
 	return slices.ContainsFunc(m.route.Policies, upgrades) ||
 		slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(nil) }) ||
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
-			return b.hashed != nil && len(m.backends) > 1 || b.Import != nil && len(m.gateway.record.Policies) > 0 ||
-				b.viaClusterIP() || b.ejects != nil && b.WebSockets
+			return b.hashedBy != nil && len(m.backends) > 1 || b.Import != nil && len(m.gateway.record.Policies) > 0 ||
+				b.usesClusterIP() || b.outlierPolicy != nil && b.WebSockets
 		})
 }
 
@@ -81,7 +82,7 @@ func hasField(a record.Attached, field string) bool {
 	return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == field })
 }
 
-// allowsUpgrades reports whether an action allows more than WebSockets on a listener.
+// allowsUpgrades reports whether a route action on this listener allows HTTP upgrades other than WebSocket.
 func (l *listener) allowsUpgrades(own *routev3.RouteAction) bool {
 	if l.guard == nil {
 		return envoy.AllowsUpgrades(own)
@@ -89,8 +90,8 @@ func (l *listener) allowsUpgrades(own *routev3.RouteAction) bool {
 	return envoy.AllowsUpgrades(append([]*routev3.RouteAction{own}, l.guard.passed.actions...)...)
 }
 
-// ofRule returns the notices of one rule. Its backends may be spread over several Envoy routes.
-func (m meeting) ofRule(i int) (out []record.Problem) {
+// ruleNotices returns the notices of one rule. The rule's backends may be spread over several Envoy routes.
+func (m routeOnGateway) ruleNotices(i int) (out []record.Problem) {
 	var clusters []string
 	var actions []*routev3.RouteAction
 	for _, match := range m.route.Rules[i].Matches {
@@ -98,31 +99,32 @@ func (m meeting) ofRule(i int) (out []record.Problem) {
 		if proto.Unmarshal(match.Bytes, &route) != nil {
 			continue
 		}
-		out = append(out, m.skippedCORS(i, &route)...)
+		out = append(out, m.skippedCORSNotices(i, &route)...)
 		if action := route.GetRoute(); action != nil && !match.Sort.GRPC {
-			out = append(out, m.failingUpgrades(i, action, envoy.ForwardsBody(match.Bytes))...)
-			out = append(out, m.endsAsErrors(i, action)...)
+			out = append(out, m.upgradeNotices(i, action, envoy.ForwardsBody(match.Bytes))...)
+			out = append(out, m.outlierNotices(i, action)...)
 		}
 		if action := route.GetRoute(); action != nil {
 			clusters, actions = append(clusters, envoy.Destinations(action)...), append(actions, action)
 		}
 	}
-	backends := m.named(clusters)
-	out = append(out, m.scatteredKeys(i, backends, actions)...)
+	backends := m.backendsNamed(clusters)
+	out = append(out, m.hashSplitNotices(i, backends, actions)...)
 	for _, b := range backends {
-		out = slices.Concat(out, m.defaultsNotTaken(i, b), m.withoutEndpoints(i, b))
+		out = slices.Concat(out, m.importNotices(i, b), m.clusterIPNotices(i, b))
 	}
 	return out
 }
 
-// named returns the backends of some clusters, each once.
-func (m meeting) named(clusters []string) []routeBackend {
+// backendsNamed returns the backends of the named Envoy clusters, without duplicates.
+func (m routeOnGateway) backendsNamed(clusters []string) []routeBackend {
 	return filter(m.backends, func(b routeBackend) bool { return slices.Contains(clusters, b.Name) })
 }
 
-// skippedCORS reports CORS in a rule that answers by itself and was compiled before format.CORSOfAnswers: Envoy runs it
-// only for routes that have a cluster. A rule whose backends are invalid has a condition for that.
-func (m meeting) skippedCORS(rule int, route *routev3.Route) []record.Problem {
+// skippedCORSNotices returns a notice if a rule has CORS, responds without a backend, and was compiled before
+// format.CORSOfAnswers. Envoy runs its CORS filter only for routes that have a cluster. A rule with invalid backends
+// gets no notice, because it already has a condition.
+func (m routeOnGateway) skippedCORSNotices(rule int, route *routev3.Route) []record.Problem {
 	responds := func(a record.Attached) bool { return slices.Contains(a.Rules, rule) && hasField(a, "directResponse") }
 	answer := "RequestRedirect"
 	switch {
@@ -133,19 +135,20 @@ func (m meeting) skippedCORS(rule int, route *routev3.Route) []record.Problem {
 	case route.GetRedirect() == nil:
 		return nil
 	}
-	return []record.Problem{limited(rule, "CORS", nil, "CORS has no effect beside "+answer+
+	return []record.Problem{limitedSettingNotice(rule, "CORS", nil, "CORS has no effect beside "+answer+
 		" until the upgrade is finished: run `fleetgate upgrade finish`")}
 }
 
-// failingUpgrades reports what keeps the upgrades that a TrafficPolicy allows from being made. WebSockets are not
-// concerned: they skip forwardBody, and HTTP/2 carries them (RFC 8441).
-func (m meeting) failingUpgrades(rule int, action *routev3.RouteAction, forwardsBody bool) (out []record.Problem) {
+// upgradeNotices returns a notice for each setting that breaks the HTTP upgrades which a TrafficPolicy allows.
+// WebSockets are not affected: they skip forwardBody, and HTTP/2 can carry them (RFC 8441).
+func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
+	forwardsBody bool) (out []record.Problem) {
 	allowing := filter(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
 	if len(allowing) == 0 {
 		return nil
 	}
 	add := func(cause record.Cause, why, cure string) {
-		p := limited(rule, "upgrades", nil, "upgrades of a TrafficPolicy fail "+why+": "+cure+
+		p := limitedSettingNotice(rule, "upgrades", nil, "upgrades of a TrafficPolicy fail "+why+": "+cure+
 			", or set upgrades to [] for this rule")
 		p.Cause = cause
 		out = append(out, p)
@@ -153,7 +156,7 @@ func (m meeting) failingUpgrades(rule int, action *routev3.RouteAction, forwards
 	if forwardsBody || slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
 		add(record.Cause{}, "behind ExternalAuth with forwardBody", "remove forwardBody")
 	}
-	for _, b := range m.named(envoy.Destinations(action)) {
+	for _, b := range m.backendsNamed(envoy.Destinations(action)) {
 		switch envoy.ProtocolOf(b.Bytes) {
 		case envoy.HTTP2:
 			add(backendCause(b.key, ""), "at "+describe(b.key)+", whose appProtocol or protocol means HTTP/2",
@@ -166,15 +169,16 @@ func (m meeting) failingUpgrades(rule int, action *routev3.RouteAction, forwards
 	return out
 }
 
-// endsAsErrors reports outlier detection for backends that are known to get upgraded connections. Envoy takes the end
-// of one for a failed connection, and can only count both or neither.
-func (m meeting) endsAsErrors(rule int, action *routev3.RouteAction) (out []record.Problem) {
+// outlierNotices returns a notice for each backend that has outlier detection and is known to get upgraded connections.
+// Envoy mistakes the end of an upgraded connection for a connection failure, and can only count both or neither.
+func (m routeOnGateway) outlierNotices(rule int, action *routev3.RouteAction) (out []record.Problem) {
 	upgrades := slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
-	for _, b := range m.named(envoy.Destinations(action)) {
-		if b.ejects != nil && (b.WebSockets || upgrades) && envoy.ProtocolOf(b.Bytes) != envoy.HTTP2 {
-			out = append(out, limited(rule, record.FieldOutliers, b.ejects, "outlierDetection of TrafficPolicy "+
-				b.ejects.Name+" counts each WebSocket or upgraded connection that "+describe(b.key)+" closes as an "+
-				"error: set its consecutiveErrors to 0, and use a healthCheck"))
+	for _, b := range m.backendsNamed(envoy.Destinations(action)) {
+		if b.outlierPolicy != nil && (b.WebSockets || upgrades) && envoy.ProtocolOf(b.Bytes) != envoy.HTTP2 {
+			out = append(out, limitedSettingNotice(rule, record.FieldOutliers, b.outlierPolicy,
+				"outlierDetection of TrafficPolicy "+b.outlierPolicy.Name+
+					" counts each WebSocket or upgraded connection that "+describe(b.key)+" closes as an "+
+					"error: set its consecutiveErrors to 0, and use a healthCheck"))
 		}
 	}
 	return out
@@ -185,9 +189,9 @@ func (l *listener) forwardsBody() bool {
 		slices.ContainsFunc(l.Filters.Run, func(f record.Filter) bool { return envoy.ForwardsBody(f.Config) })
 }
 
-// defaultsNotTaken reports the settings of the Gateway that a ServiceImport does not take. The record of the route has
-// the notices for its own policies.
-func (m meeting) defaultsNotTaken(rule int, b routeBackend) (out []record.Problem) {
+// importNotices returns a notice for each of the Gateway's backend settings that a ServiceImport ignores. The route's
+// record already has the notices for the route's own policies.
+func (m routeOnGateway) importNotices(rule int, b routeBackend) (out []record.Problem) {
 	if b.Import == nil {
 		return nil
 	}

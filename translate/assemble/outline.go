@@ -12,11 +12,11 @@ import (
 // Binding means that a listener serves a route for a hostname.
 type Binding struct {
 	Gateway  record.Key
-	Set      *record.Key // the listener's ListenerSet, nil = the listener is the Gateway's own
+	Set      *record.Key // the listener's ListenerSet; nil for a listener of the Gateway itself
 	Listener string      // the listener's name; for a ListenerSet, namespace/set/name
 	Port     int32
 	UDP      bool
-	Hostname string // "" = any
+	Hostname string // empty means any hostname
 }
 
 // Bindings returns where the served content of a route is attached, sorted by Gateway.
@@ -42,13 +42,13 @@ func (s *State) Bindings(route record.Key) (out []Binding) {
 	return out
 }
 
-// Hostnames yields the hostnames of all Gateways, with those of their ListenerSets, and of all routes that name a
-// managed or a missing Gateway; "" = any. A route has those for which it is served, or else those of its spec. The
-// loop must not call the State.
+// Hostnames yields the hostnames of all Gateways, including the hostnames of their ListenerSets, and of all routes that
+// name a managed or a missing Gateway. "" stands for any hostname. For a route, it yields the hostnames on which the
+// route is served, or else the hostnames in its spec. The loop body must not call methods of the State.
 func (s *State) Hostnames() iter.Seq2[record.Key, string] {
 	return func(yield func(record.Key, string) bool) {
 		var hosts []string
-		for e := range s.scan() {
+		for e := range s.scanEntries() {
 			hosts = hosts[:0]
 			switch e.key.Kind {
 			case record.KindRoute:
@@ -93,7 +93,7 @@ func (s *State) appendHostnames(hosts []string, k record.Key) []string {
 	return append(hosts, route.Hostnames...)
 }
 
-// EachRouteOf is like RoutesOf, but copies and sorts nothing. The loop must not call the State.
+// EachRouteOf is like RoutesOf, but does not copy or sort. The loop body must not call methods of the State.
 func (s *State) EachRouteOf(gateway record.Key) iter.Seq[record.Key] {
 	return func(yield func(record.Key) bool) {
 		s.mu.RLock()
@@ -102,7 +102,8 @@ func (s *State) EachRouteOf(gateway record.Key) iter.Seq[record.Key] {
 	}
 }
 
-// SizeOf counts the listeners of a Gateway, with those of its ListenerSets, and the routes of RoutesOf.
+// SizeOf returns the number of a Gateway's listeners, including the listeners of its ListenerSets, and the number of
+// routes that RoutesOf returns.
 func (s *State) SizeOf(gateway record.Key) (listeners, routes int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -121,7 +122,8 @@ func (s *State) RouteCount() int {
 	return len(s.routes)
 }
 
-// RoutesTo returns the number of routes that refer to a backend which a managed Gateway uses, and the first of them.
+// RoutesTo returns the first route that refers to a backend, and the number of routes that do. n is 0 if no managed
+// Gateway uses the backend.
 func (s *State) RoutesTo(backend record.Key) (first record.Key, n int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -159,7 +161,8 @@ func (s *State) BackendsOf(route record.Key) []record.Key {
 	return filter(r.live.Refs, func(k record.Key) bool { return k.Kind == record.KindBackend })
 }
 
-// AllBackendsOf is like BackendsOf, but for all contents of a route that AllRoutesTo counts. It may repeat a backend.
+// AllBackendsOf is like BackendsOf, but covers every stored content of the route, as AllRoutesTo does. It may repeat a
+// backend.
 func (s *State) AllBackendsOf(route record.Key) []record.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -171,7 +174,7 @@ func (s *State) AllBackendsOf(route record.Key) []record.Key {
 }
 
 // Assignment returns the endpoints of a backend as a marshalled ClusterLoadAssignment. It returns nil if the backend is
-// not served, or if its Envoy cluster contains them.
+// not served, or if its Envoy cluster has the endpoints inline.
 func (s *State) Assignment(fleet string, backend record.Key) []byte {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

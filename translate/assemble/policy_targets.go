@@ -12,10 +12,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// An AccessPolicy or a TrafficPolicy has an entry in its status for each Gateway that serves one of its targets, or a
-// rule that names it. This file finds these Gateways, and enforced.go says whether they enforce the policy.
+// The status of an AccessPolicy or a TrafficPolicy has an entry for each Gateway that serves one of the policy's
+// targets, or a rule that names the policy. This file finds these Gateways. enforced.go decides whether they enforce
+// the policy.
 
-// ReasonNotServed is the reason of a policy that is valid, but applies to nothing that a managed Gateway serves.
+// ReasonNotServed is the condition reason of a policy that is valid, but applies to nothing that a managed Gateway
+// serves.
 const ReasonNotServed = "NotServed"
 
 const conditionProgrammed = string(gatewayv1.GatewayConditionProgrammed)
@@ -26,16 +28,16 @@ type UnservedPolicy struct {
 	Ref        gatewayv1.ParentReference // the policy's first target, or else the policy itself
 	Controller string
 	Conditions []metav1.Condition
-	Problems   []record.Problem // behind Conditions, with their codes and causes
+	Problems   []record.Problem // the problems that Conditions summarizes, with their codes and causes
 }
 
-// use is a record that a policy applies to, or is meant to.
-type use struct {
+// policyUse is a record that a policy applies to, or is meant to apply to.
+type policyUse struct {
 	key    record.Key
-	target *record.Target // nil = the record lists the policy, which does not target it
+	target *record.Target // nil if the record lists the policy without being its target
 }
 
-// keyOfTarget returns the record of a target, or for a backend what targetOf returns.
+// keyOfTarget returns the key of a target's record. For a backend, it returns the same key as targetOf.
 func keyOfTarget(policy record.Key, t record.Target) record.Key {
 	k := record.Key{Cluster: policy.Cluster, Namespace: policy.Namespace, Name: t.Name}
 	switch {
@@ -51,7 +53,7 @@ func keyOfTarget(policy record.Key, t record.Target) record.Key {
 	return k
 }
 
-// listedPolicies returns the policies that any content of a record lists.
+// listedPolicies returns the policies that the current, previous or rollback content of a record lists.
 func (e *entry) listedPolicies() (out []record.Key) {
 	for _, d := range [...]*decoded{e.cur, e.prev, e.back} {
 		if d == nil || d.err != nil {
@@ -66,17 +68,18 @@ func (e *entry) listedPolicies() (out []record.Key) {
 	return out
 }
 
-// markPolicies marks the policies of some records.
+// markPolicies schedules a status update for the policies of the given records.
 func (s *State) markPolicies(of set, w *work) {
 	if len(s.policies) == 0 {
 		return
 	}
-	for k := range of { // of may be w.status: policies that are added meanwhile have none
+	// The set may be w.status itself. That is safe: the keys added here are policies, which have no policies.
+	for k := range of {
 		s.markPoliciesOf(k, w)
 	}
 }
 
-// markPoliciesOf marks the policies that target a record, or that it lists.
+// markPoliciesOf schedules a status update for the policies that target a record, or that the record lists.
 func (s *State) markPoliciesOf(k record.Key, w *work) {
 	target := k
 	if k.Kind == record.KindBackend {
@@ -90,44 +93,45 @@ func (s *State) markPoliciesOf(k record.Key, w *work) {
 	}
 }
 
-// usesOf returns what a policy applies to: its targets in their order, and then the other records that list it.
-func (s *State) usesOf(k record.Key, p *record.Policy) (out []use) {
+// usesOf returns the records that a policy applies to: first its targets, in order, and then the other records that
+// list it.
+func (s *State) usesOf(k record.Key, p *record.Policy) (out []policyUse) {
 	for i := range p.Targets {
 		t := &p.Targets[i]
 		key := keyOfTarget(k, *t)
 		if key.Kind != record.KindBackend || s.used[key].Len() == 0 {
-			out = append(out, use{key, t})
+			out = append(out, policyUse{key, t})
 			continue
 		}
 		for _, backend := range slices.SortedFunc(s.used[key].All(), record.Key.Compare) {
-			out = append(out, use{backend, t})
+			out = append(out, policyUse{backend, t})
 		}
 	}
 	targets := out
 	for _, carrier := range slices.SortedFunc(s.carriers[k].All(), record.Key.Compare) {
 		if carrier.Kind == record.KindRoute &&
-			!slices.ContainsFunc(targets, func(u use) bool { return u.key == carrier && u.target.Problem == nil }) &&
-			s.routes[carrier].lists(p.Object) {
-			out = append(out, use{key: carrier})
+			!slices.ContainsFunc(targets, func(u policyUse) bool { return u.key == carrier && u.target.Problem == nil }) &&
+			s.routes[carrier].listsPolicy(p.Object) {
+			out = append(out, policyUse{key: carrier})
 		}
 	}
 	return out
 }
 
-// lists reports whether the newest content of a route, or one that is served, lists some version of a policy.
-func (r *routeState) lists(policy record.Object) bool {
+// listsPolicy reports whether the newest content or a served content of a route lists any version of a policy.
+func (r *routeState) listsPolicy(policy record.Object) bool {
 	if r == nil {
 		return false
 	}
-	found := len(listed(r.cur, policy)) > 0 || len(listed(r.live.decoded, policy)) > 0
+	found := len(entriesForPolicy(r.cur, policy)) > 0 || len(entriesForPolicy(r.live.decoded, policy)) > 0
 	for _, l := range r.own {
-		found = found || len(listed(l.decoded, policy)) > 0
+		found = found || len(entriesForPolicy(l.decoded, policy)) > 0
 	}
 	return found
 }
 
-// listed returns the entries that a content has for any version of a policy.
-func listed(d *decoded, policy record.Object) []record.Attached {
+// entriesForPolicy returns the entries that a record's content has for any version of a policy.
+func entriesForPolicy(d *decoded, policy record.Object) []record.Attached {
 	if d == nil || d.err != nil {
 		return nil
 	}
@@ -136,8 +140,8 @@ func listed(d *decoded, policy record.Object) []record.Attached {
 	})
 }
 
-// serving returns the managed Gateways that serve a record, some of them twice.
-func (s *State) serving(k record.Key) (out []record.Key) {
+// gatewaysServing returns the managed Gateways that serve a record. The result may have duplicates.
+func (s *State) gatewaysServing(k record.Key) (out []record.Key) {
 	switch e := s.entries[k]; {
 	case k.Kind == record.KindBackend:
 		out = slices.Collect(s.users[k].All())
@@ -159,11 +163,12 @@ func (s *State) serving(k record.Key) (out []record.Key) {
 	return filter(out, func(g record.Key) bool { return s.fleets[g] != nil })
 }
 
-// enforcement returns the status of a policy on each Gateway, or else its only entry.
+// enforcement returns the status of a policy on each Gateway that serves it. If no Gateway does, it returns an
+// UnservedPolicy instead.
 func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncestor, _ *UnservedPolicy) {
-	all, on, served := s.usesOf(k, p), map[record.Key][]use{}, map[*record.Target]bool{}
+	all, on, served := s.usesOf(k, p), map[record.Key][]policyUse{}, map[*record.Target]bool{}
 	for _, u := range all {
-		for _, g := range s.serving(u.key) {
+		for _, g := range s.gatewaysServing(u.key) {
 			if !slices.Contains(on[g][max(len(on[g])-1, 0):], u) {
 				on[g], served[u.target] = append(on[g], u), true
 			}
@@ -171,14 +176,14 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(on), record.Key.Compare) {
 		g := s.fleets[key].gateway
-		here := problemsOn(p, on[key], served)
+		here := withGatewayProblems(p, on[key], served)
 		here.Problems = append(here.Problems, s.withheldSettings(s.fleets[key], p.Object, on[key])...)
-		here.Problems = append(here.Problems, s.unverifiedOfPolicy(g, p.Object, on[key])...)
+		here.Problems = append(here.Problems, s.unverifiedNotices(g, p.Object, on[key])...)
 		a := PolicyAncestor{Gateway: key, Controller: g.class.ControllerName, Conditions: policyConditions(here),
 			Problems: here.Problems}
-		why := whyRefused(here)
+		why := gapIfNotAccepted(here)
 		if why == nil {
-			a.Enforcement, why = s.enforcedOn(g, p.Object, on[key])
+			a.Enforcement, why = s.enforcementOn(g, p.Object, on[key])
 		}
 		if why != nil {
 			a.Conditions, a.Problems = append(a.Conditions, why.condition(p.Object)), append(a.Problems, why.problem())
@@ -191,16 +196,16 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 	return nil, s.unserved(p, len(all) > 0)
 }
 
-// problemsOn returns a policy with the problems that concern one Gateway: those of its spec, of its targets there, and
-// of the targets that no Gateway serves.
-func problemsOn(p *record.Policy, uses []use, served map[*record.Target]bool) *record.Policy {
+// withGatewayProblems returns a copy of a policy with only the problems that concern one Gateway: the problems of its
+// spec, of its targets on that Gateway, and of the targets that no Gateway serves.
+func withGatewayProblems(p *record.Policy, uses []policyUse, served map[*record.Target]bool) *record.Policy {
 	out := *p
 	out.Problems = filter(p.Problems, func(q record.Problem) bool {
 		return !slices.ContainsFunc(p.Targets, func(t record.Target) bool {
 			return t.Problem != nil && t.Problem.Message == q.Message
 		})
 	})
-	partly := slices.ContainsFunc(uses, func(u use) bool { return u.target == nil || u.target.Problem == nil })
+	partly := slices.ContainsFunc(uses, func(u policyUse) bool { return u.target == nil || u.target.Problem == nil })
 	var elsewhere []record.Problem
 	for i := range p.Targets {
 		t := &p.Targets[i]
@@ -211,7 +216,7 @@ func problemsOn(p *record.Policy, uses []use, served map[*record.Target]bool) *r
 		if partly {
 			q.Condition = string(gatewayv1.RouteConditionPartiallyInvalid)
 		}
-		if slices.ContainsFunc(uses, func(u use) bool { return u.target == t }) {
+		if slices.ContainsFunc(uses, func(u policyUse) bool { return u.target == t }) {
 			out.Problems = append(out.Problems, q)
 		} else if !served[t] {
 			elsewhere = append(elsewhere, q)
@@ -221,23 +226,24 @@ func problemsOn(p *record.Policy, uses []use, served map[*record.Target]bool) *r
 	return &out
 }
 
-// whyRefused returns the lapse of a policy that is not accepted, nil = it is.
-func whyRefused(p *record.Policy) *lapse {
+// gapIfNotAccepted returns the gap of a policy that is not accepted, or nil if the policy is accepted.
+func gapIfNotAccepted(p *record.Policy) *policyGap {
 	reason, message, bad := summary(p.Problems, string(gatewayv1.PolicyConditionAccepted))
 	switch {
 	case !bad:
 		return nil
-	case reason == reasonPending: // for the format level
+	case reason == reasonPending: // The policy is waiting for the format level to rise.
 		reason = record.ReasonNotEnforced
 	}
 	if p.Object.Kind == record.AccessPolicy &&
 		(reason == record.ReasonNotEnforced || reason == string(gatewayv1.PolicyReasonInvalid)) {
 		message = "its targets admit nobody: " + message
 	}
-	return &lapse{reason: reason, message: message}
+	return &policyGap{reason: reason, message: message}
 }
 
-// unserved returns the entry of a policy that no Gateway serves. used says whether it has a target, or a rule names it.
+// unserved returns the status entry of a policy that no Gateway serves. used says whether the policy has a target or is
+// named by a rule.
 func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 	group, kind, name := "fleetgate.io", p.Object.Kind, p.Object.Name
 	if len(p.Targets) > 0 {
@@ -246,14 +252,14 @@ func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 			group = backend.Group
 		}
 	}
-	why := whyRefused(p)
+	why := gapIfNotAccepted(p)
 	switch {
 	case why != nil:
 	case used:
-		why = &lapse{reason: ReasonNotServed, message: "no Gateway of Fleetgate serves what it applies to: see the " +
+		why = &policyGap{reason: ReasonNotServed, message: "no Gateway of Fleetgate serves what it applies to: see the " +
 			"status of its targets", code: record.CodeTargetNotServed}
 	default:
-		why = &lapse{reason: string(gatewayv1.PolicyReasonTargetNotFound), message: "it applies to nothing: add " +
+		why = &policyGap{reason: string(gatewayv1.PolicyReasonTargetNotFound), message: "it applies to nothing: add " +
 			"targetRefs, or name it in a filter of type ExtensionRef"}
 	}
 	return &UnservedPolicy{Controller: s.config.ControllerNames[0],
@@ -263,8 +269,8 @@ func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 			Namespace: new(gatewayv1.Namespace(p.Object.Namespace)), Name: gatewayv1.ObjectName(name)}}
 }
 
-// nameOf returns the kind and the name of the object of a record that policies apply to.
-func nameOf(k record.Key) string {
+// kindAndName returns the kind and the name of the object behind a record that policies can apply to.
+func kindAndName(k record.Key) string {
 	switch k.Kind {
 	case record.KindGateway:
 		return "Gateway " + k.Name

@@ -9,33 +9,36 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// port holds the listeners of a Gateway and its ListenerSets that share a socket. It finds the neighbours of a listener
-// by hostname, so that the cost of a listener does not depend on the number of the others.
+// port holds the listeners of a Gateway and its ListenerSets that share a socket. It indexes them by hostname, so that
+// the cost of updating one listener does not depend on the number of listeners.
 type port struct {
 	name    string // name of the Envoy listener
 	number  int32
 	udp     bool
-	clients *clients // validation of client certificates, nil = none
+	clients *clients // client certificate validation; nil if there is none
 
-	byHost map[string][]*listener         // all listeners
-	below  smallset.Index[string, string] // by wildcard or "": the other hostnames that it covers
-	first  *listener                      // the first contending listener, which decides the port's protocol
-	// elected is the kind of listener that the port is for, "" = that of the first one: see election.go.
-	elected  string
-	ballot   ballot
-	unserved map[*listener]struct{} // listeners that may hold a hostname, but are not served
-	// The next five fields count listeners.
-	outvoted   int
-	kinds      map[string]int // eligible listeners, by kind
-	serving    map[string]int // served listeners, by protocol
-	forwarding int
-	guarded    int // plaintext listeners with filters or policies of their own
+	byHost       map[string][]*listener         // all listeners, by hostname
+	coveredHosts smallset.Index[string, string] // maps a wildcard or "" to the other hostnames that it covers
+	// first is the first eligible listener without a conflict. It decides the protocol of the port.
+	first *listener
+	// elected is the protocol family that has won the port: see election.go. If it is empty, the first listener
+	// decides.
+	elected       string
+	protocolUsage protocolCounts
+	unserved      map[*listener]struct{} // listeners that may hold a hostname, but are not served
+	// The next five fields count listeners. numWrongProtocol counts the listeners whose protocol family is not the
+	// elected one.
+	numWrongProtocol int
+	kinds            map[string]int // eligible listeners, by protocol family
+	servedByProtocol map[string]int // served listeners, by protocol
+	forwarding       int
+	guarded          int // plaintext listeners with filters or policies of their own
 
 	shared    []*config // RouteConfigurations of the plaintext listeners
 	directory directory
 	chains    portChains
 	quic      portChains // chains of the listeners that have HTTP/3
-	http3     http3Verdict
+	http3     http3Support
 }
 
 func (g *gateway) portOf(s *State, l *listener) *port {
@@ -43,57 +46,57 @@ func (g *gateway) portOf(s *State, l *listener) *port {
 	p := g.ports[name]
 	if p == nil {
 		p = &port{name: name, number: l.Port, udp: l.Protocol == protocolUDP, clients: s.clientsOf(g, l.Port),
-			byHost: map[string][]*listener{}, below: smallset.Index[string, string]{}, kinds: map[string]int{},
-			serving: map[string]int{}, unserved: map[*listener]struct{}{}, elected: g.elected[name]}
+			byHost: map[string][]*listener{}, coveredHosts: smallset.Index[string, string]{}, kinds: map[string]int{},
+			servedByProtocol: map[string]int{}, unserved: map[*listener]struct{}{}, elected: g.elected[name]}
 		p.directory.name = resource.DirectoryName(name)
 		g.ports[name] = p
 	}
 	return p
 }
 
-// enter adds a listener that has been judged.
-func (p *port) enter(l *listener) {
+// addListener adds a listener that has been validated.
+func (p *port) addListener(l *listener) {
 	if len(p.byHost[l.hostname]) == 0 {
-		for w := range wider(l.hostname) {
-			p.below.Add(w, l.hostname)
+		for w := range coveringHostnames(l.hostname) {
+			p.coveredHosts.Add(w, l.hostname)
 		}
 	}
 	p.byHost[l.hostname] = append(p.byHost[l.hostname], l)
 	if l.contends && (p.first == nil || comparePrecedence(l, p.first) < 0) {
 		p.first = l
 	}
-	if !l.served() && l.holds() {
+	if !l.served() && l.holdsHostname() {
 		p.unserved[l] = struct{}{}
 	}
-	p.count(l, 1)
+	p.adjustCounts(l, 1)
 }
 
-// leave undoes enter. If the listener was the first, the port has none until the caller finds it.
-func (p *port) leave(l *listener) {
+// removeListener undoes addListener. If the listener was p.first, p.first is nil until the caller recomputes it.
+func (p *port) removeListener(l *listener) {
 	p.byHost[l.hostname] = slices.DeleteFunc(p.byHost[l.hostname], func(m *listener) bool { return m == l })
 	if len(p.byHost[l.hostname]) == 0 {
 		delete(p.byHost, l.hostname)
-		for w := range wider(l.hostname) {
-			p.below.Remove(w, l.hostname)
+		for w := range coveringHostnames(l.hostname) {
+			p.coveredHosts.Remove(w, l.hostname)
 		}
 	}
 	if p.first == l {
 		p.first = nil
 	}
 	delete(p.unserved, l)
-	p.count(l, -1)
+	p.adjustCounts(l, -1)
 }
 
-func (p *port) count(l *listener, more int) {
-	p.ballot.count(l, more)
+func (p *port) adjustCounts(l *listener, more int) {
+	p.protocolUsage.count(l, more)
 	if l.outvoted {
-		p.outvoted += more
+		p.numWrongProtocol += more
 	}
 	if l.eligible {
-		tally(p.kinds, l.kind(), more)
+		tally(p.kinds, l.protocolFamily(), more)
 	}
 	if l.served() {
-		tally(p.serving, l.Protocol, more)
+		tally(p.servedByProtocol, l.Protocol, more)
 	}
 	if l.forwards() {
 		p.forwarding += more
@@ -103,7 +106,7 @@ func (p *port) count(l *listener, more int) {
 	}
 }
 
-// tally adds to a count, and keeps no count of zero.
+// tally adds more to the count of k, and deletes the entry if the count becomes zero.
 func tally[K comparable](counts map[K]int, k K, more int) {
 	counts[k] += more
 	if counts[k] == 0 {
@@ -112,13 +115,15 @@ func tally[K comparable](counts map[K]int, k K, more int) {
 }
 
 // served reports whether Envoy listens on the port.
-func (p *port) served() bool { return len(p.serving) > 0 }
+func (p *port) served() bool { return len(p.servedByProtocol) > 0 }
 
-// mixed reports whether some listeners of the port cannot share it with others, whatever their hostnames are.
-func (p *port) mixed() bool { return len(p.kinds) > 1 }
+// hasMixedProtocols reports whether the port has listeners of several protocol families, which cannot share a port
+// whatever their hostnames are.
+func (p *port) hasMixedProtocols() bool { return len(p.kinds) > 1 }
 
-// wider returns the other hostnames that cover one, the most specific first.
-func wider(hostname string) iter.Seq[string] {
+// coveringHostnames returns the wildcards that cover a hostname, the most specific first. The last is "", which matches
+// any host.
+func coveringHostnames(hostname string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if hostname == "" {
 			return
@@ -137,8 +142,9 @@ func wider(hostname string) iter.Seq[string] {
 	}
 }
 
-// holder returns the listener that has exactly this hostname: the valid one, or else the first that claims it; nil =
-// none. A claim on all hosts is left out, because no wider listener could take them.
+// holder returns the listener that holds exactly this hostname: the valid listener, or else the first listener that
+// reserves the hostname. It returns nil if there is none. It ignores a reservation of all hosts, because no less
+// specific listener could take them.
 func (p *port) holder(hostname string) (out *listener) {
 	for _, l := range p.byHost[hostname] {
 		if l.valid() {
@@ -151,12 +157,12 @@ func (p *port) holder(hostname string) (out *listener) {
 	return out
 }
 
-// owner returns the most specific holder that covers a host, nil = none.
+// owner returns the listener that holds the most specific hostname that covers a host, or nil if there is none.
 func (p *port) owner(host string) *listener {
 	if l := p.holder(host); l != nil {
 		return l
 	}
-	for w := range wider(host) {
+	for w := range coveringHostnames(host) {
 		if l := p.holder(w); l != nil {
 			return l
 		}
@@ -164,23 +170,23 @@ func (p *port) owner(host string) *listener {
 	return nil
 }
 
-// ownedByOther reports whether a host that a served listener covers belongs to a more specific listener of the same
-// port (listener isolation). That one need not be served.
+// ownedByOther reports whether a host that the served listener l covers belongs to a more specific listener of the same
+// port (listener isolation). The more specific listener need not be served.
 func (l *listener) ownedByOther(host string) bool {
-	if l.port.below[l.hostname].Len() == 0 {
+	if l.port.coveredHosts[l.hostname].Len() == 0 {
 		return false
 	}
 	owner := l.port.owner(host)
 	return owner != nil && moreSpecific(owner.hostname, l.hostname)
 }
 
-// secures reports whether an HTTPS listener has this hostname.
-func (p *port) secures(hostname string) bool {
+// hasHTTPSListener reports whether an HTTPS listener has exactly this hostname.
+func (p *port) hasHTTPSListener(hostname string) bool {
 	return slices.ContainsFunc(p.byHost[hostname], func(l *listener) bool { return l.Protocol == protocolHTTPS })
 }
 
-// overlaps reports whether another HTTPS listener of the port has a hostname that overlaps with that of an HTTPS
-// listener: a client may then reuse a connection for a host of the other listener, which answers 421.
+// overlaps reports whether the hostname of an HTTPS listener overlaps with the hostname of another HTTPS listener on
+// its port. A client may then reuse a connection for a host of the other listener, and gets 421.
 func (l *listener) overlaps() bool {
 	if l.Protocol != protocolHTTPS {
 		return false
@@ -189,9 +195,9 @@ func (l *listener) overlaps() bool {
 	if slices.ContainsFunc(p.byHost[l.hostname], func(m *listener) bool { return m != l && m.Protocol == l.Protocol }) {
 		return true
 	}
-	for _, hostnames := range []iter.Seq[string]{wider(l.hostname), p.below[l.hostname].All()} {
+	for _, hostnames := range []iter.Seq[string]{coveringHostnames(l.hostname), p.coveredHosts[l.hostname].All()} {
 		for h := range hostnames {
-			if p.secures(h) {
+			if p.hasHTTPSListener(h) {
 				return true
 			}
 		}

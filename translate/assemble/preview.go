@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns what would be wrong with a content of a route if it were served now: its own problems, those of its
-// backends, and the parents that would not accept it. It changes nothing.
+// Preview returns the problems that a route would have if the content c were served now: the route's own problems, the
+// problems of its backends, and the parents that would not accept it. It does not change the State.
 func (s *State) Preview(k record.Key, c record.Content) (problems []string) {
 	d := decode(record.KindRoute, &Content{Content: c})
 	if d.err != nil {
@@ -31,13 +31,13 @@ func (s *State) Preview(k record.Key, c record.Content) (problems []string) {
 			problems = append(problems, describe(ref)+" does not exist, or cannot be used")
 		}
 	}
-	problems = append(problems, s.refusals(k, d)...)
+	problems = append(problems, s.parentRejections(k, d)...)
 	slices.Sort(problems)
 	return slices.Compact(problems)
 }
 
-// refusals returns why parents would not accept a content of a route.
-func (s *State) refusals(k record.Key, d *decoded) (out []string) {
+// parentRejections returns the reasons why a route's parents would not accept the content d.
+func (s *State) parentRejections(k record.Key, d *decoded) (out []string) {
 	for _, p := range d.route().Parents {
 		if parent, ok := parentKey(k.Cluster, p); ok && !s.exists(parent) {
 			out = append(out, fmt.Sprintf("%s %s/%s does not exist", p.Kind, p.Namespace, p.Name))

@@ -10,17 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The address lists of TLS streams are part of their port's Envoy listener (see envoy.Refused), once for each hostname,
-// and Envoy processes all of them whenever any tenant of the port comes or goes. So each namespace but the Gateway's
-// has a budget on each port. Its streams beyond that are closed, the newest first.
+// The address lists of TLS routes are part of their port's Envoy listener (see envoy.Refused), once for each hostname.
+// Envoy processes all lists whenever any tenant of the port is added or removed. So each namespace except the Gateway's
+// has a budget of address ranges on each port. The namespace's streams beyond that budget fail closed, the newest
+// first.
 
-// maxRanges is that budget, as counted by rangesOf. It has room for the longest list of IPv4 addresses.
+// maxRanges is the budget of one namespace on one port, as countRanges counts. The longest allowed list of IPv4
+// addresses fits into it.
 const maxRanges = 10_000
 
-// rangesPerChain is the number of ranges that take Envoy as long as a filter chain.
+// rangesPerChain is the number of address ranges that take Envoy as long to process as one filter chain.
 const rangesPerChain = 20
 
-// payer is a namespace on a port.
+// payer identifies a budget of address ranges: one namespace on one port.
 type payer struct {
 	port      int32
 	namespace string
@@ -32,22 +34,22 @@ type rangeBudgets struct {
 	dirty   map[payer]struct{}
 }
 
-// rangesOf returns an upper bound of the ranges of refused addresses. What a range does not allow takes one for each
-// bit of its prefix.
-func rangesOf(a *record.Addresses) (n int) {
+// countRanges returns an upper bound on the number of ranges that describe the denied addresses. The complement of an
+// allowed range takes one range for each bit of its prefix.
+func countRanges(a *record.Addresses) (n int) {
 	for _, p := range a.Allow {
 		n += p.Bits()
 	}
 	return n + len(a.Deny)
 }
 
-// charge counts the ranges of a stream towards the namespace of its most specific policy.
+// charge counts the ranges of a stream towards the budget of its most specific policy's namespace.
 func (b *rangeBudgets) charge(st *stream, exempt string) {
 	b.release(st)
 	ranges := 0
-	for _, a := range st.guards() {
+	for _, a := range st.accessPolicies() {
 		if a.Guard.Addresses != nil && a.Policy.Namespace != exempt && st.listener.Protocol == protocolTLS {
-			st.payer, ranges = payer{st.listener.Port, a.Policy.Namespace}, ranges+rangesOf(a.Guard.Addresses)
+			st.payer, ranges = payer{st.listener.Port, a.Policy.Namespace}, ranges+countRanges(a.Guard.Addresses)
 		}
 	}
 	if ranges == 0 {
@@ -75,11 +77,11 @@ func (b *rangeBudgets) release(st *stream) {
 	b.dirty[st.payer] = struct{}{}
 }
 
-// settleRanges charges the streams that have changed, and marks those that come to exceed a budget or cease to.
+// settleRanges charges the streams that have changed, and marks the streams that start or stop exceeding a budget.
 func (g *gateway) settleRanges() {
 	mark := func(st *stream) {
 		g.dirtyStreams[st] = struct{}{}
-		g.overruling = slices.AppendSeq(g.overruling, maps.Keys(st.routes)) // their statuses change
+		g.overruling = slices.AppendSeq(g.overruling, maps.Keys(st.routes)) // The statuses of these routes change.
 	}
 	for st := range g.dirtyStreams {
 		was := st.excess
@@ -104,7 +106,7 @@ func (g *gateway) settleRanges() {
 	clear(g.ranges.dirty)
 }
 
-// compareStreams orders streams by the age of their routes. Those without one come last.
+// compareStreams orders streams by the age of their routes. Streams without a route come last.
 func compareStreams(a, b *stream) int {
 	switch x, y := a.winner(), b.winner(); {
 	case x != nil && y != nil:
@@ -117,11 +119,13 @@ func compareStreams(a, b *stream) int {
 	return cmp.Compare(a.name, b.name)
 }
 
-// overBudget reports whether a stream is closed for its ranges.
-func (g *gateway) overBudget(st *stream) bool { return st.excess && g.applies(format.SharedPorts) }
+// exceedsRangeBudget reports whether a stream fails closed because its address ranges exceed the budget.
+func (g *gateway) exceedsRangeBudget(st *stream) bool {
+	return st.excess && g.applies(format.SharedPorts)
+}
 
-// excessOf returns the first stream of some bindings that exceeds its budget, nil = none does.
-func (g *gateway) excessOf(bindings []binding) *stream {
+// firstOverBudget returns the first stream of the bindings that exceeds its budget, or nil if there is none.
+func (g *gateway) firstOverBudget(bindings []binding) *stream {
 	for _, b := range bindings {
 		if st := g.streamOf(b); st != nil && st.excess {
 			return st
@@ -130,25 +134,26 @@ func (g *gateway) excessOf(bindings []binding) *stream {
 	return nil
 }
 
-// closedForRanges returns the message for a route of which some stream is closed for its ranges, "" = none is.
-func (g *gateway) closedForRanges(bindings []binding) string {
-	st := g.excessOf(bindings)
-	if st == nil || !g.overBudget(st) {
+// whyDeniedByRanges returns the message for a route with a stream that fails closed because of its address ranges. It
+// returns "" if the route has no such stream.
+func (g *gateway) whyDeniedByRanges(bindings []binding) string {
+	st := g.firstOverBudget(bindings)
+	if st == nil || !g.exceedsRangeBudget(st) {
 		return ""
 	}
 	return fmt.Sprintf("%s admits nobody, because the address lists of namespace %s on port %d count as more than %d "+
 		"ranges: use fewer or wider ones, or fewer hostnames", st.domain, st.payer.namespace, st.payer.port, maxRanges)
 }
 
-// ExceedsRanges reports whether a route has more address ranges on a shared port than its namespace may have from
-// format.SharedPorts on.
+// ExceedsRanges reports whether a route has more address ranges on a shared port than format.SharedPorts allows its
+// namespace.
 //
-// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
+// It exists only to preview one upgrade, and stays because a release has exported it. Do not use it in new code.
 func (s *State) ExceedsRanges(route record.Key) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	r := s.routes[route]
 	return r != nil && slices.ContainsFunc(r.attachments, func(a *attachment) bool {
-		return a.gateway.excessOf(a.bindings) != nil
+		return a.gateway.firstOverBudget(a.bindings) != nil
 	})
 }

@@ -11,18 +11,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// routeRedirect is the field number of envoy.config.route.v3.Route.redirect.
-const routeRedirect = 3
+// routeRedirectField is the field number of envoy.config.route.v3.Route.redirect.
+const routeRedirectField = 3
 
-// redirectFirst returns the Envoy route of a rule on a listener. If the listener is plaintext, and the rule only leads
-// to the same path over HTTPS, it skips the AccessPolicies that would ask for credentials in clear text. Those of a
-// listener with filters of its own stay, because a filter may choose another route after them.
+// redirectFirst returns the Envoy route of a rule on a listener. If the listener is plaintext and the rule only
+// redirects to the same path over HTTPS, the route skips the AccessPolicies that would ask for credentials in clear
+// text. It does not skip the policies of a listener that has filters of its own, because a filter may choose another
+// route after the policies have run.
 func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte) []byte {
-	ofListener, ofRule := l.loginsInClear(r, rule)
+	ofListener, ofRule := l.plaintextAuth(r, rule)
 	if !ofListener && !ofRule || !g.applies(format.RedirectFirst) {
 		return b
 	}
-	route := upgradeToHTTPS(b)
+	route := decodeHTTPSRedirect(b)
 	if route == nil {
 		return b
 	}
@@ -41,8 +42,9 @@ func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte
 	return b
 }
 
-// loginsInClear reports whether a plaintext listener has a login that a route can skip, and whether a rule has one.
-func (l *listener) loginsInClear(r *record.Route, rule int) (ofListener, ofRule bool) {
+// plaintextAuth reports whether a plaintext listener has authentication that a route can skip, and whether a rule on
+// that listener has authentication.
+func (l *listener) plaintextAuth(r *record.Route, rule int) (ofListener, ofRule bool) {
 	if l.Protocol != protocolHTTP {
 		return false, false
 	}
@@ -54,10 +56,11 @@ func (l *listener) loginsInClear(r *record.Route, rule int) (ofListener, ofRule 
 
 func authenticates(a *record.Attached) bool { return a.Guard != nil && a.Guard.Authenticates }
 
-// upgradeToHTTPS decodes an Envoy route that redirects to the same path over HTTPS. It returns nil for any other.
-func upgradeToHTTPS(b []byte) *routev3.Route {
+// decodeHTTPSRedirect decodes an Envoy route that redirects to the same path over HTTPS. It returns nil for any other
+// route.
+func decodeHTTPSRedirect(b []byte) *routev3.Route {
 	for number := range fieldsOf(b) {
-		if route := new(routev3.Route); number == routeRedirect && proto.Unmarshal(b, route) == nil &&
+		if route := new(routev3.Route); number == routeRedirectField && proto.Unmarshal(b, route) == nil &&
 			route.GetRedirect().GetSchemeRedirect() == "https" && route.GetRedirect().GetPathRewriteSpecifier() == nil {
 			return route
 		}

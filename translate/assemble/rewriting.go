@@ -6,13 +6,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A global policy judges the path that a client sends. A route that rewrites paths may turn another one into a path
-// that the policy denies, so its status counts such routes.
+// A global policy checks the path that the client sends. A route that rewrites paths may turn an allowed path into a
+// path that the policy denies, so the policy's status counts the routes that rewrite paths.
 
-// Field numbers of envoy.config.route.v3.Route.route, and of its regex_rewrite, which all rewrites of paths use.
-const routeAction, actionRegexRewrite = 2, 32
+// These are the field numbers of envoy.config.route.v3.Route.route and of its regex_rewrite, which all path rewrites
+// use.
+const routeActionField, regexRewriteField = 2, 32
 
-// placeRewriting notes whether the Gateway serves a route that rewrites paths. s or a is nil if it does not serve it.
+// placeRewriting records whether the Gateway serves a route that rewrites paths. s or a is nil if the Gateway does not
+// serve the route.
 func (g *gateway) placeRewriting(k record.Key, s *served, a *attachment) {
 	delete(g.rewriting, k)
 	if s == nil || a == nil || len(a.bindings) == 0 || !a.bindings[0].listener.http() {
@@ -30,12 +32,12 @@ func (g *gateway) placeRewriting(k record.Key, s *served, a *attachment) {
 
 func rewritesPath(route []byte) bool {
 	for number, field := range fieldsOf(route) {
-		if number != routeAction {
+		if number != routeActionField {
 			continue
 		}
-		action, _ := protowire.ConsumeBytes(field[protowire.SizeTag(routeAction):])
+		action, _ := protowire.ConsumeBytes(field[protowire.SizeTag(routeActionField):])
 		for number := range fieldsOf(action) {
-			if number == actionRegexRewrite {
+			if number == regexRewriteField {
 				return true
 			}
 		}

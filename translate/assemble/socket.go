@@ -12,13 +12,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// This file builds the Envoy listener of a port. Like a RouteConfiguration, it consists of pieces, of which a change
-// rebuilds only one.
+// This file builds the Envoy listener of a port. Like a RouteConfiguration, the listener consists of pieces, and a
+// change rebuilds only one piece.
 
-// listenerForms are all types as which the Envoy listener of a port can be served.
+// listenerForms lists the resource types as which the Envoy listener of a port can be served.
 var listenerForms = []resource.Type{resource.Listener, resource.ScopedListener, resource.GrownListener}
 
-// block is some marshalled filter chains, with what they were built from. It is replaced, never modified.
+// block holds marshalled filter chains and identifies the records that they were built from. A block is replaced, never
+// modified.
 type block struct {
 	bytes  []byte
 	chains int
@@ -34,28 +35,28 @@ func (b block) equal(c block) bool {
 
 // portChains holds the filter chains of a port.
 type portChains struct {
-	own     map[resource.Type]block // chains of the Gateway's own listeners and of plaintext ones; nil = to be built
-	buckets map[int]*bucket         // all other chains, by a hash of their names
+	own     map[resource.Type]block // chains of the Gateway's own and of plaintext listeners; nil if not built yet
+	buckets map[int]*chainBucket    // all other chains, by a hash of their names
 	dirty   bool
 }
 
-// bucket is a piece of an Envoy listener.
-type bucket struct {
+// chainBucket is one piece of an Envoy listener: the blocks whose names hash to the same bucket.
+type chainBucket struct {
 	blocks map[string]block
-	block  // all of them, sorted by name
+	block  // all blocks joined, in the order of their names
 	hash   [sha256.Size]byte
 	dirty  bool
 }
 
-// put stores the block with a name.
+// put stores a block under a name.
 func (c *portChains) put(name string, b block) {
 	at := pieceOf(name, pieces)
 	in := c.buckets[at]
 	if in == nil {
 		if c.buckets == nil {
-			c.buckets = map[int]*bucket{}
+			c.buckets = map[int]*chainBucket{}
 		}
-		in = &bucket{blocks: map[string]block{}}
+		in = &chainBucket{blocks: map[string]block{}}
 		c.buckets[at] = in
 	}
 	if old, known := in.blocks[name]; !known || !old.equal(b) {
@@ -74,7 +75,7 @@ func (c *portChains) remove(name string) {
 	}
 }
 
-func (b *bucket) flush() {
+func (b *chainBucket) flush() {
 	all := block{parts: make(map[string]string, len(b.blocks))}
 	var chains [][]byte
 	for _, name := range slices.Sorted(maps.Keys(b.blocks)) {
@@ -91,11 +92,11 @@ func (b *bucket) flush() {
 func (g *gateway) flushPorts() {
 	for p := range g.dirtyPorts {
 		all := p.chains.own == nil
-		p.flushUnserved()
+		p.flushUnservedChain()
 		g.flushDirectory(p, all)
 		if all {
 			g.flushTrust(p)
-			g.buildOwn(p)
+			g.buildOwnChains(p)
 		}
 		if all || p.chains.dirty {
 			g.flushSocket(p)
@@ -104,7 +105,8 @@ func (g *gateway) flushPorts() {
 			delete(g.ports, p.name)
 		}
 	}
-	for p := range g.dirtyPorts { // after the UDP ports, whose names these take
+	// This must follow the loop above, because a QUIC listener takes the name of a UDP port.
+	for p := range g.dirtyPorts {
 		g.flushQUIC(g.tcpPort(p))
 	}
 	if len(g.dirtyPorts) > 0 {
@@ -118,58 +120,59 @@ func (g *gateway) flushTrust(p *port) {
 		return
 	}
 	g.withdraw(resource.Secret, p.clients.name)
-	if p.serving[protocolHTTPS] == 0 {
+	if p.servedByProtocol[protocolHTTPS] == 0 {
 		return
 	}
-	if r, err := p.clients.resource(g.index); err == nil { // the port's chains were built from the same validation
+	// This cannot fail: the port's chains were built from the same validation settings.
+	if r, err := p.clients.resource(g.index); err == nil {
 		g.offer(r)
 	}
 }
 
-// buildOwn builds the chains that differ between the forms of a port. They contain their connection managers: there are
-// few of them, and a proxy starts sooner.
-func (g *gateway) buildOwn(p *port) {
+// buildOwnChains builds the chains that differ between the forms of a port. These chains inline their connection
+// managers, because they are few, and inlining lets a proxy start sooner.
+func (g *gateway) buildOwnChains(p *port) {
 	own := filter(g.listeners, func(l *listener) bool { return l.port == p && l.served() })
 	slices.SortFunc(own, func(a, b *listener) int { return cmp.Compare(a.id, b.id) })
-	if p.serving[protocolHTTP] > 0 {
-		own = []*listener{p.plaintext()}
+	if p.servedByProtocol[protocolHTTP] > 0 {
+		own = []*listener{p.plaintextListener()}
 	}
-	p.chains.own, p.quic.own = map[resource.Type]block{}, g.ownQUIC(p, own)
+	p.chains.own, p.quic.own = map[resource.Type]block{}, g.gatewayQUICChains(p, own)
 	for _, t := range g.forms.listeners() {
-		b := block{index: g.index, parts: g.parts[0], uses: g.usedBy(p)}
+		b := block{index: g.index, parts: g.parts[0], uses: g.sharedDependencies(p)}
 		for _, l := range own {
 			b.uses = append(b.uses, l.secretNames()...)
-			switch { // check has built them before
+			switch { // Errors are impossible: gateway.check has built these chains before.
 			case l.http():
-				_ = g.addInline(&b, l, t, overTCP)
+				_ = g.addInlineChains(&b, l, t, overTCP)
 			case l.Protocol == protocolEastWest:
-				_ = b.add(g.entranceChains())
+				_ = b.add(g.eastWestChains())
 			}
 		}
-		if p.serving[protocolHTTPS] > 0 && b.chains == 0 {
+		if p.servedByProtocol[protocolHTTPS] > 0 && b.chains == 0 {
 			_ = b.add(g.trialChains(p))
 		}
 		p.chains.own[t] = b
 	}
 }
 
-// usedBy returns the clusters and secrets that all listeners of a port refer to.
-func (g *gateway) usedBy(p *port) (out []string) {
-	if g.collector != nil && p.serving[protocolHTTP]+p.serving[protocolHTTPS] > 0 {
+// sharedDependencies returns the clusters and secrets that all listeners of a port refer to.
+func (g *gateway) sharedDependencies(p *port) (out []string) {
+	if g.collector != nil && p.servedByProtocol[protocolHTTP]+p.servedByProtocol[protocolHTTPS] > 0 {
 		out = append(out, record.ClusterName(*g.collector))
 	}
-	if p.clients != nil && p.serving[protocolHTTPS] > 0 {
+	if p.clients != nil && p.servedByProtocol[protocolHTTPS] > 0 {
 		out = append(out, p.clients.name)
 	}
-	if p.serving[protocolEastWest] > 0 {
+	if p.servedByProtocol[protocolEastWest] > 0 {
 		out = append(out, identityName(g.fleet), trustName(g.fleet))
 	}
 	return out
 }
 
-// around returns the bytes of a port's Envoy listener before and after its chains. They depend only on the kind of its
-// listeners, since any change of them closes all connections.
-func (g *gateway) around(p *port, kind string) (head, tail []byte, err error) {
+// listenerHeadAndTail returns the bytes of a port's Envoy listener before and after its filter chains. They depend only
+// on the protocol family of the port's listeners, because any change to these bytes closes all connections.
+func (g *gateway) listenerHeadAndTail(p *port, kind string) (head, tail []byte, err error) {
 	address := g.config.ListenAddress
 	m, err := envoy.Listener(p.name, address, p.number, kind == protocolTLS || kind == protocolEastWest,
 		g.edge().ProxyProtocol, nil, nil)
@@ -194,16 +197,16 @@ func (g *gateway) flushSocket(p *port) {
 	if !p.served() {
 		return
 	}
-	head, tail, err := g.around(p, p.first.kind())
+	head, tail, err := g.listenerHeadAndTail(p, p.first.protocolFamily())
 	if err != nil {
-		return // not expected: check has built it before
+		return // This is not expected: gateway.check has built the listener before.
 	}
 	g.offerSocket(p.name, head, &p.chains, tail)
 }
 
-// offerSocket offers an Envoy listener in all forms.
+// offerSocket adds an Envoy listener to the Gateway's resources, in all forms.
 func (g *gateway) offerSocket(name string, head []byte, c *portChains, tail []byte) {
-	buckets := make([]*bucket, 0, len(c.buckets))
+	buckets := make([]*chainBucket, 0, len(c.buckets))
 	for at := range pieces {
 		if b := c.buckets[at]; b != nil {
 			buckets = append(buckets, b)
@@ -213,15 +216,15 @@ func (g *gateway) offerSocket(name string, head []byte, c *portChains, tail []by
 		}
 	}
 	for _, t := range g.forms.listeners() {
-		r := socketOf(head, c.own[t], buckets, tail)
+		r := joinListener(head, c.own[t], buckets, tail)
 		r.Type, r.Name = t, name
-		g.offer(g.inForm(r))
+		g.offer(g.markForm(r))
 	}
 }
 
-// socketOf joins the pieces of an Envoy listener. Its version is a hash of its bytes, in which hashes stand for
-// buckets.
-func socketOf(head []byte, own block, buckets []*bucket, tail []byte) resource.Resource {
+// joinListener joins the pieces of an Envoy listener. The version is a hash of the listener's bytes, with each bucket
+// replaced by its hash.
+func joinListener(head []byte, own block, buckets []*chainBucket, tail []byte) resource.Resource {
 	start := slices.Concat(head, own.bytes)
 	r := resource.Resource{Index: own.index, Chains: own.chains, Uses: slices.Clone(own.uses),
 		Bytes: append(make([][]byte, 0, len(buckets)+2), start),
@@ -239,8 +242,8 @@ func socketOf(head []byte, own block, buckets []*bucket, tail []byte) resource.R
 	return r
 }
 
-// inForm marks a listener as being of the form that its type stands for.
-func (g *gateway) inForm(r resource.Resource) resource.Resource {
+// markForm marks a listener resource with the form that its type stands for.
+func (g *gateway) markForm(r resource.Resource) resource.Resource {
 	switch {
 	case r.Type == resource.ScopedListener || g.forms == onlyScoped:
 		r.Version += resource.ScopedVersion
@@ -262,8 +265,9 @@ func (g *gateway) serveChains(l *listener) {
 	if l.set == nil || !l.served() {
 		return
 	}
-	if l.Protocol != protocolHTTPS || l.certificates != nil { // else those of check depend on no other listener
-		l.block, l.managers, _ = g.blockOf(l) // check has built them before
+	// Otherwise, reuse the chains from gateway.check, which depend on no other listener.
+	if l.Protocol != protocolHTTPS || l.certificates != nil {
+		l.block, l.managers, _ = g.blockOf(l) // This cannot fail: gateway.check has built the chains before.
 	}
 	l.port.chains.put(l.id, l.block)
 	g.serveQUIC(l)

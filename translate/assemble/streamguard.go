@@ -11,17 +11,17 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Of an AccessPolicy, streams enforce the addresses. They ignore its limits, which count HTTP requests, and are closed
-// if it asks for more.
+// L4 routes enforce only the addresses of an AccessPolicy. They ignore its rate limits, which count HTTP requests, and
+// fail closed if the policy requires anything else.
 
-// forStreams returns the guard of a TLS, TCP or UDP listener, nil = it has no AccessPolicy.
+// forStreams returns the access checks of a TLS, TCP or UDP listener, or nil if the listener has no AccessPolicy.
 func (p listenerPolicies) forStreams(protocol string) *listenerFilters {
-	if len(p.access) == 0 && !p.behind {
+	if len(p.access) == 0 && !p.stale {
 		return nil
 	}
 	out := &listenerFilters{policies: p}
-	if p.behind {
-		out.close(notEnforced(untilNewest))
+	if p.stale {
+		out.close(notEnforcedProblem(msgDeniedUntilNewest))
 	}
 	for _, a := range p.access {
 		if why := a.RefusesStreams(protocol == protocolUDP); why != nil {
@@ -31,8 +31,8 @@ func (p listenerPolicies) forStreams(protocol string) *listenerFilters {
 	return out
 }
 
-// guards returns the AccessPolicies of a stream's listener and of the route that it serves.
-func (st *stream) guards() (out []*record.Attached) {
+// accessPolicies returns the AccessPolicies of a stream's listener and of the route that it serves.
+func (st *stream) accessPolicies() (out []*record.Attached) {
 	if st.listener.guard != nil {
 		out = append(out, st.listener.guard.policies.access...)
 	}
@@ -46,14 +46,14 @@ func (st *stream) guards() (out []*record.Attached) {
 	return out
 }
 
-var everybody = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+var allAddresses = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 
-// addRefusal adds the filter chain of the clients that a stream refuses, if there are any.
+// addRefusal adds the filter chain that takes the clients that a stream denies, if there are any.
 func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain) error {
 	var refused envoy.Refused
-	for _, a := range st.guards() {
-		if g.overBudget(st) {
-			refused.Add(nil, everybody)
+	for _, a := range st.accessPolicies() {
+		if g.exceedsRangeBudget(st) {
+			refused.Add(nil, allAddresses)
 		} else if ranges := a.Guard.Addresses; ranges != nil {
 			refused.Add(ranges.Allow, ranges.Deny)
 		}
@@ -77,12 +77,12 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 	if w := st.winner(); w != nil {
 		b.parts[w.part] = w.live.form
 	}
-	b.index = max(b.index, st.guardedSince())
+	b.index = max(b.index, st.accessPolicyIndex())
 	b.chains += len(refusal.FilterChainMatch.SourcePrefixRanges) / rangesPerChain
 	return b.add([]*listenerv3.FilterChain{refusal}, nil)
 }
 
-func (st *stream) guardedSince() (index uint64) {
+func (st *stream) accessPolicyIndex() (index uint64) {
 	if set := st.listener.set; set != nil {
 		index = set.live.Index
 	}
@@ -92,18 +92,19 @@ func (st *stream) guardedSince() (index uint64) {
 	return index
 }
 
-// after returns what a proxy must have before a stream may lead to its endpoints: the chain that refuses clients.
+// after returns the listener version that a proxy must have before it gets the stream's endpoints. That version has the
+// filter chain that denies clients.
 func (st *stream) after(g *gateway) *resource.After {
-	if len(st.guards()) == 0 {
+	if len(st.accessPolicies()) == 0 {
 		return nil
 	}
-	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.guardedSince())}
+	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.accessPolicyIndex())}
 }
 
-// closed reports whether the stream refuses all connections.
+// closed reports whether the stream fails closed, and so denies all connections.
 func (st *stream) closed(g *gateway) bool {
-	return st.listener.guard != nil && st.listener.guard.closed || g.overBudget(st) ||
-		g.addressing.unknown && slices.ContainsFunc(st.guards(), func(a *record.Attached) bool {
+	return st.listener.guard != nil && st.listener.guard.closed || g.exceedsRangeBudget(st) ||
+		g.addressing.unknown && slices.ContainsFunc(st.accessPolicies(), func(a *record.Attached) bool {
 			return a.Guard.Addresses != nil
 		})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The record of a backend lists the TrafficPolicies of its Service and its route. Those of the Gateway are known only
-// here, so all are applied to the cluster here.
+// The record of a backend lists the TrafficPolicies of its Service and its route. The Gateway's policies are known only
+// during assembly, so this file applies all of them to the cluster.
 
 // patches maps the backend fields of TrafficPolicies to their patches: see envoy.Tune.
 type patches map[string][]byte
@@ -33,8 +33,8 @@ type chosenSetting struct {
 	inherited bool // the setting comes from the Gateway
 }
 
-// chosenSettings returns the setting of each field for a backend. A stream does not get the Gateway's health check,
-// whose protocol it is unlikely to speak.
+// chosenSettings returns the most specific setting of each field for a backend. An L4 backend does not get the
+// Gateway's health check, because it is unlikely to speak that check's protocol.
 func (g *gateway) chosenSettings(k record.Key, b *record.Backend, stream bool) (out []chosenSetting) {
 	choose := func(a *record.Attached, inherited bool) {
 		for i := range a.Settings {
@@ -56,10 +56,10 @@ func (g *gateway) chosenSettings(k record.Key, b *record.Backend, stream bool) (
 	return out
 }
 
-// patchesFor returns the patches that a backend gets, and reports whether one is the Gateway's.
+// patchesFor returns the patches that a backend gets, and reports whether any patch comes from the Gateway.
 func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out patches, inherits bool) {
 	for _, c := range g.chosenSettings(k, b, stream) {
-		if len(c.Cluster) == 0 || g.withholds(k, b.Strict, c.Setting) {
+		if len(c.Cluster) == 0 || g.withholdsSetting(k, b.Strict, c.Setting) {
 			continue
 		}
 		if out == nil {
@@ -82,7 +82,7 @@ func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (r
 	if len(all) == 0 {
 		return r, true
 	}
-	made, err := envoy.TuneBytes(slices.Concat(r.Bytes...), checkedHost(k, b), all)
+	made, err := envoy.TuneBytes(slices.Concat(r.Bytes...), healthCheckHost(k, b), all)
 	r.Bytes, r.Version = [][]byte{made}, record.Hash(made)
 	if inherits {
 		r.Index, r.Parts = max(r.Index, g.live.Index), slices.Concat(r.Parts, g.parts)
@@ -90,8 +90,9 @@ func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (r
 	return r, err == nil
 }
 
-// checkedHost returns the Host header of health checks. Envoy's default is the cluster's name, which is no hostname.
-func checkedHost(k record.Key, b *record.Backend) string {
+// healthCheckHost returns the Host header of health checks. Envoy's default is the cluster's name, which is not a
+// hostname.
+func healthCheckHost(k record.Key, b *record.Backend) string {
 	if b.TLS != nil && b.TLS.ServerName != "" {
 		return b.TLS.ServerName
 	}
@@ -99,8 +100,8 @@ func checkedHost(k record.Key, b *record.Backend) string {
 	return name + "." + k.Namespace
 }
 
-// tune applies TrafficPolicies to the stream's cluster, and records in the resource what they came from. All backends
-// share that cluster, so it gets the settings in which they agree. Only the PROXY protocol is set for each.
+// tune applies TrafficPolicies to the stream's cluster, and adds their source records to out. All backends share that
+// cluster, so it gets only the settings on which they agree. Only the PROXY protocol is set per backend.
 func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource.Resource) error {
 	var common patches
 	host, secure := "", g.applies(format.ChecksOverTLS)
@@ -117,9 +118,9 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 		if err := envoy.StreamProxy(c, record.ClusterName(k), own[record.FieldProxyProtocol]); err != nil {
 			return err
 		}
-		secure = secure && st.carriesTLS(b)
+		secure = secure && st.backendTerminatesTLS(b)
 		if host == "" {
-			common, host = own, checkedHost(k, b)
+			common, host = own, healthCheckHost(k, b)
 		}
 		maps.DeleteFunc(common, func(field string, patch []byte) bool { return !bytes.Equal(patch, own[field]) })
 	}
@@ -129,7 +130,8 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 		return nil
 	}
 	refused := func(share record.Share) bool { return share.Backend == nil || !st.sendsTo(s, *share.Backend) }
-	if slices.ContainsFunc(st.winner().shares(), refused) { // Envoy would give that share to the other backends
+	// With these settings, Envoy would give the rejected share of connections to the other backends.
+	if slices.ContainsFunc(st.winner().shares(), refused) {
 		delete(common, record.FieldHealthCheck)
 		delete(common, record.FieldOutliers)
 	}
@@ -139,8 +141,8 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 	return envoy.CheckOverTLS(c, proxy)
 }
 
-// carriesTLS reports whether a backend is known to end the TLS of the stream's clients itself.
-func (st *stream) carriesTLS(b *record.Backend) bool {
+// backendTerminatesTLS reports whether a backend is known to terminate the TLS connections of the stream's clients.
+func (st *stream) backendTerminatesTLS(b *record.Backend) bool {
 	if st.listener.terminates() || b.TLS != nil && b.TLS.Own {
 		return false
 	}

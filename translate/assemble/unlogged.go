@@ -7,10 +7,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-var hidingQueries, hidingCodes = envoy.HideQueries(true), envoy.HideQueries(false)
+var hideQueriesMetadata, hideCodesMetadata = envoy.HideQueries(true), envoy.HideQueries(false)
 
-// unlogged returns the fields of a virtual host that keep the credentials of its policies out of logs and spans. They
-// hold for the whole host, because a request with credentials may also meet a redirect, a closed rule, or no route.
+// unlogged returns the fields of a virtual host that keep the credentials of its policies out of logs and spans. The
+// fields apply to the whole host, because a request with credentials may also match a redirect, a rule that fails
+// closed, or no route.
 func (h *host) unlogged() []byte {
 	var queries, codes bool
 	note := func(a *record.Attached) {
@@ -35,9 +36,9 @@ func (h *host) unlogged() []byte {
 	}
 	switch {
 	case queries:
-		return hidingQueries
+		return hideQueriesMetadata
 	case codes:
-		return hidingCodes
+		return hideCodesMetadata
 	}
 	return nil
 }

@@ -9,35 +9,37 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// update brings some owners of a Gateway's listeners up to date: ListenerSets, and the Gateway itself, for which nil
-// stands. A new Gateway is built by an update of all owners.
+// listenerUpdate updates the listeners of some owners. An owner is a ListenerSet, or the Gateway itself, which nil
+// represents. A new Gateway is built by an update of all owners.
 //
-// Besides on its own records, a listener depends on earlier ones that have its hostname, on the first one of its port,
-// and on whether the earlier ones have left room for its certificates. So an update takes the changed owners out of
-// their ports, together with those that share a hostname or lack room, and judges them again in order of precedence.
-// Only if that changes what routes attach to, the routes of an owner are attached again.
-type update struct {
+// A listener depends on its own records, on earlier listeners with the same hostname, on the first listener of its
+// port, and on whether earlier listeners have left room for its certificates. So an update detaches the changed owners
+// from their ports, together with the owners that share a hostname with them or lack room for a certificate. It then
+// validates these owners again in order of precedence. An owner's routes are attached again only if the listenerState
+// of one of its listeners has changed.
+type listenerUpdate struct {
 	s *State
 	g *gateway
 	w *work
 
-	owners  map[*listenerSet][]shape // owners that were taken out, with their listeners' former shapes
-	ports   map[*port]portBefore     // ports that listeners left or entered
-	hosts   map[hostKey]usage        // how the hostnames of these listeners were used before
-	retired []*listener              // listeners that are gone, or that routes must attach to again
+	owners  map[*listenerSet][]listenerState // detached owners, with the former states of their listeners
+	ports   map[*port]portSnapshot           // former state of the ports that lost or gained listeners
+	hosts   map[hostKey]hostUsage            // former usage of the hostnames of these listeners
+	retired []*listener                      // listeners that are gone, or that routes must attach to again
 }
 
-// shape is what the routes of a listener, and the RouteConfigurations of its neighbours, depend on.
-type shape struct{ served, forwards, valid, claims, closed, barred bool }
+// listenerState holds the properties of a listener that affect its routes, and the RouteConfigurations of other
+// listeners on its port.
+type listenerState struct{ served, forwards, valid, reservesHost, filtersFailed, failsClosed bool }
 
-func (l *listener) shape() shape {
-	return shape{l.served(), l.forwards(), l.valid(), l.claims, l.guard != nil && l.guard.closed, l.barred()}
+func (l *listener) state() listenerState {
+	return listenerState{l.served(), l.forwards(), l.valid(), l.claims, l.guard != nil && l.guard.closed, l.failsClosed()}
 }
 
-type portBefore struct {
-	first          *listener
-	mixed, guarded bool
-	protocols      []string // protocols that the port served
+type portSnapshot struct {
+	first                      *listener
+	mixedProtocols, hasFilters bool
+	protocols                  []string // protocols that the port served
 }
 
 type hostKey struct {
@@ -45,39 +47,39 @@ type hostKey struct {
 	hostname string
 }
 
-// usage says which listeners have a hostname.
-type usage struct{ held, secured bool }
+// hostUsage says whether any listener holds a hostname, and whether an HTTPS listener has it.
+type hostUsage struct{ hasHolder, hasHTTPS bool }
 
-func (k hostKey) usage() usage {
-	return usage{k.port.holder(k.hostname) != nil, k.port.secures(k.hostname)}
+func (k hostKey) usage() hostUsage {
+	return hostUsage{k.port.holder(k.hostname) != nil, k.port.hasHTTPSListener(k.hostname)}
 }
 
 // update updates the ListenerSets with the given keys, and the Gateway's own listeners if own is set. It returns false
-// if the change reaches further than their neighbours. The Gateway must then be built anew.
+// if the change affects more than these listeners and their neighbours. The caller must then rebuild the Gateway.
 func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
-	u := &update{s: s, g: g, w: w, owners: map[*listenerSet][]shape{}, ports: map[*port]portBefore{},
-		hosts: map[hostKey]usage{}}
+	u := &listenerUpdate{s: s, g: g, w: w, owners: map[*listenerSet][]listenerState{}, ports: map[*port]portSnapshot{},
+		hosts: map[hostKey]hostUsage{}}
 	fresh := s.fleets[g.key] == nil || s.fleets[g.key].gateway != g
 	if own {
-		u.takeOut(nil)
+		u.detachOwner(nil)
 	}
 	for owner := range g.crowded {
-		u.takeOut(owner)
+		u.detachOwner(owner)
 	}
 	for k := range sets {
-		u.readSet(k)
+		u.readListenerSet(k)
 	}
 	owners := slices.SortedFunc(maps.Keys(u.owners), compareSets)
 	g.sortIn(filter(owners, func(set *listenerSet) bool { return set != nil && u.owners[set] == nil }))
 	if fresh {
-		g.elected = g.elect(owners)
+		g.elected = g.choosePortProtocols(owners)
 	}
 	var changed []*listener
 	for _, owner := range owners {
-		changed = append(changed, u.judge(owner)...)
+		changed = append(changed, u.revalidate(owner)...)
 	}
 	g.elected = nil
-	if !u.settled() && !fresh {
+	if !u.isSelfContained() && !fresh {
 		return false
 	}
 	for _, l := range u.retired {
@@ -93,37 +95,37 @@ func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 	return true
 }
 
-// readSet reads the record of a ListenerSet, which may be new, changed or gone.
-func (u *update) readSet(k record.Key) {
+// readListenerSet reads the record of a ListenerSet, which may be new, changed or gone.
+func (u *listenerUpdate) readListenerSet(k record.Key) {
 	old, next := u.g.setsByKey[k], u.s.setOf(u.g, k)
 	if old != nil {
-		u.takeOut(old)
+		u.detachOwner(old)
 	}
 	if old != nil && next != nil && old.same(next) {
 		old.live, old.withheld = next.live, next.withheld
 		return
 	}
 	if old != nil {
-		u.retire(old)
+		u.retireListeners(old)
 		delete(u.owners, old)
 		u.g.removeSet(old)
 	}
 	if next != nil {
 		u.g.setsByKey[k], u.owners[next] = next, nil
-		u.takeOutRivals(next)
+		u.detachSameHostOwners(next)
 	}
 }
 
-// takeOut takes the listeners of an owner out of their ports.
-func (u *update) takeOut(owner *listenerSet) {
+// detachOwner removes the listeners of an owner from their ports.
+func (u *listenerUpdate) detachOwner(owner *listenerSet) {
 	if _, out := u.owners[owner]; out {
 		return
 	}
-	shapes := []shape{}
+	shapes := []listenerState{}
 	for _, l := range u.g.of(owner) {
-		shapes = append(shapes, l.shape())
-		u.remember(l)
-		l.port.leave(l)
+		shapes = append(shapes, l.state())
+		u.snapshotPort(l)
+		l.port.removeListener(l)
 		u.g.countSecrets(l, -1)
 		u.g.budget.release(l.certified)
 	}
@@ -134,27 +136,28 @@ func (u *update) takeOut(owner *listenerSet) {
 		u.g.acceptedSets--
 	}
 	u.owners[owner] = shapes
-	u.takeOutRivals(owner)
+	u.detachSameHostOwners(owner)
 }
 
-// takeOutRivals takes out the owners of the listeners that have the hostnames of an owner's.
-func (u *update) takeOutRivals(owner *listenerSet) {
+// detachSameHostOwners detaches every owner that has a listener with the same port and hostname as a listener of owner.
+func (u *listenerUpdate) detachSameHostOwners(owner *listenerSet) {
 	records := u.g.recordsOf(owner)
 	for i := range records {
 		l := listener{Listener: &records[i]}
 		if p := u.g.ports[l.socket(u.g.fleet)]; p != nil {
 			for _, m := range slices.Clone(p.byHost[anyHost(l.Hostname)]) {
-				u.takeOut(m.set)
+				u.detachOwner(m.set)
 			}
 		}
 	}
 }
 
-// remember notes the state of a listener's port and hostname before they first change.
-func (u *update) remember(l *listener) {
+// snapshotPort saves the state of a listener's port and hostname before they first change.
+func (u *listenerUpdate) snapshotPort(l *listener) {
 	p := l.port
 	if _, known := u.ports[p]; !known {
-		u.ports[p] = portBefore{p.first, p.mixed(), p.guarded > 0, slices.Sorted(maps.Keys(p.serving))}
+		u.ports[p] = portSnapshot{p.first, p.hasMixedProtocols(), p.guarded > 0,
+			slices.Sorted(maps.Keys(p.servedByProtocol))}
 	}
 	k := hostKey{p, l.hostname}
 	if _, known := u.hosts[k]; !known {
@@ -162,17 +165,18 @@ func (u *update) remember(l *listener) {
 	}
 }
 
-// judge decides again which listeners of an owner are served. If what routes attach to has changed, it returns them.
-func (u *update) judge(owner *listenerSet) (changed []*listener) {
+// revalidate decides again which listeners of an owner are served. It returns the owner's listeners if any
+// listenerState has changed, and nil otherwise.
+func (u *listenerUpdate) revalidate(owner *listenerSet) (changed []*listener) {
 	g := u.g
 	listeners := g.judge(u.s, owner)
-	var shapes []shape
+	var shapes []listenerState
 	for _, l := range listeners {
-		shapes = append(shapes, l.shape())
-		u.remember(l)
+		shapes = append(shapes, l.state())
+		u.snapshotPort(l)
 	}
 	for _, l := range listeners {
-		l.port.enter(l)
+		l.port.addListener(l)
 		g.countSecrets(l, 1)
 	}
 	g.countNamed(filterBackends(listeners), 1)
@@ -186,24 +190,24 @@ func (u *update) judge(owner *listenerSet) (changed []*listener) {
 	if before := u.owners[owner]; before != nil && slices.Equal(before, shapes) {
 		return nil
 	}
-	u.retire(owner)
+	u.retireListeners(owner)
 	return listeners
 }
 
-// retire notes that the routes of an owner must be attached again.
-func (u *update) retire(owner *listenerSet) {
+// retireListeners schedules the listeners of an owner to be uninstalled, and their routes to be attached again.
+func (u *listenerUpdate) retireListeners(owner *listenerSet) {
 	u.retired = append(u.retired, u.g.of(owner)...)
 	u.markStatus(owner)
-	u.touch(filterBackends(u.g.of(owner)))
+	u.markBackends(filterBackends(u.g.of(owner)))
 	for k := range u.s.childrenOf(u.g, owner) {
 		u.reattach(k)
 	}
 }
 
-func (u *update) markStatus(owner *listenerSet) { u.w.status[u.g.keyOf(owner)] = struct{}{} }
+func (u *listenerUpdate) markStatus(owner *listenerSet) { u.w.status[u.g.keyOf(owner)] = struct{}{} }
 
 // reattach makes the next evaluation of a route attach it to the Gateway again.
-func (u *update) reattach(k record.Key) {
+func (u *listenerUpdate) reattach(k record.Key) {
 	u.w.routes[k] = struct{}{}
 	if r := u.s.routes[k]; r != nil {
 		if a := r.shown.to(u.g.key); a != nil {
@@ -212,36 +216,38 @@ func (u *update) reattach(k record.Key) {
 	}
 }
 
-// settled reports whether the listeners that were not judged again would be judged as before, and whether their
-// RouteConfigurations can be kept.
-func (u *update) settled() bool {
-	ok := u.settleHTTP3()
+// isSelfContained reports whether the update leaves the remaining listeners unaffected: validating them again would
+// give the same results, and their RouteConfigurations can be kept.
+func (u *listenerUpdate) isSelfContained() bool {
+	ok := u.updateHTTP3()
 	for p, before := range u.ports {
 		if p.first != before.first {
 			p.first = u.g.firstOf(p)
 		}
-		ok = u.g.settleElection(p) && ok && (p.first == before.first || !before.mixed && !p.mixed())
+		ok = u.g.updatePortProtocol(p) && ok &&
+			(p.first == before.first || !before.mixedProtocols && !p.hasMixedProtocols())
 	}
-	for _, l := range u.retired { // the filters of a plaintext port are set all at once
-		ok = ok && (l.Protocol != protocolHTTP || !u.ports[l.port].guarded && l.port.guarded == 0)
+	for _, l := range u.retired { // The filters of a plaintext port can only be set for all its listeners at once.
+		ok = ok && (l.Protocol != protocolHTTP || !u.ports[l.port].hasFilters && l.port.guarded == 0)
 	}
 	entrance := u.g.entrance
 	u.g.entrance = false
 	for _, p := range u.g.ports {
-		u.g.entrance = u.g.entrance || p.serving[protocolEastWest] > 0
+		u.g.entrance = u.g.entrance || p.servedByProtocol[protocolEastWest] > 0
 	}
 	return ok && entrance == u.g.entrance && u.g.budgetInOrder()
 }
 
-// uninstall removes what a listener has added to its Gateway. The routes follow when they are attached again.
-func (u *update) uninstall(l *listener) {
+// uninstall removes the resources that a listener has added to its Gateway. Its routes are updated when they are
+// attached again.
+func (u *listenerUpdate) uninstall(l *listener) {
 	g := u.g
 	if l.Protocol != protocolHTTP {
 		u.dropConfigs(l.configs)
 	}
 	for _, st := range l.flows {
 		for _, r := range st.routes {
-			u.touch(r.backends())
+			u.markBackends(r.backends())
 		}
 		g.dropStream(st)
 	}
@@ -249,21 +255,21 @@ func (u *update) uninstall(l *listener) {
 	g.unserveChains(l)
 }
 
-func (u *update) dropConfigs(configs []*config) {
+func (u *listenerUpdate) dropConfigs(configs []*config) {
 	for _, c := range configs {
-		u.touch(u.g.dropConfig(c))
+		u.markBackends(u.g.dropConfig(c))
 	}
 }
 
-// touch marks backends whose use by the Gateway may have changed.
-func (u *update) touch(backends []record.Key) {
+// markBackends marks backends whose use by the Gateway may have changed.
+func (u *listenerUpdate) markBackends(backends []record.Key) {
 	for _, b := range backends {
 		u.w.backend(u.g.key, b)
 	}
 }
 
 // install gives a listener its RouteConfigurations or its stream, without routes.
-func (u *update) install(l *listener) {
+func (u *listenerUpdate) install(l *listener) {
 	switch {
 	case !l.served():
 	case l.streams():
@@ -273,25 +279,25 @@ func (u *update) install(l *listener) {
 	}
 }
 
-// refreshChains serves the filter chains of an owner's listeners, which may have other certificates.
-func (u *update) refreshChains(owner *listenerSet) {
+// refreshChains serves the filter chains of an owner's listeners again, because their certificates may have changed.
+func (u *listenerUpdate) refreshChains(owner *listenerSet) {
 	for _, l := range u.g.of(owner) {
 		u.g.serveChains(l)
 	}
 }
 
-// updateNeighbours updates what the other listeners of the ports know about the hostnames that came or went.
-func (u *update) updateNeighbours() {
+// updateNeighbours tells the other listeners of the ports about the hostnames that were added or removed.
+func (u *listenerUpdate) updateNeighbours() {
 	for k := range u.hosts {
 		holder := k.port.holder(k.hostname)
-		k.port.directory.note(k.hostname, holder != nil && (holder.tls() || !holder.valid()))
+		k.port.directory.setHostname(k.hostname, holder != nil && (holder.tls() || !holder.valid()))
 	}
 	for p, before := range u.ports {
-		if !slices.Equal(before.protocols, slices.Sorted(maps.Keys(p.serving))) {
+		if !slices.Equal(before.protocols, slices.Sorted(maps.Keys(p.servedByProtocol))) {
 			p.chains.own = nil
 		}
 		u.g.dirtyPorts[p], u.g.plaintext[p] = struct{}{}, struct{}{}
-		if p.serving[protocolHTTP] == 0 {
+		if p.servedByProtocol[protocolHTTP] == 0 {
 			delete(u.g.plaintext, p)
 			u.dropConfigs(p.shared)
 			p.shared = nil
@@ -299,34 +305,34 @@ func (u *update) updateNeighbours() {
 		wasUsed := p.directory.used
 		p.directory.used = len(p.directory.domains) > u.g.listedUpTo
 		if p.directory.dirty && (!wasUsed || !p.directory.used) {
-			p.listAll()
+			p.updateAllHostStatuses()
 		}
 	}
-	covered := map[*listener][]string{} // by listener: the hostnames below it that came or went
+	covered := map[*listener][]string{} // by listener: the added or removed hostnames that it covers
 	for k, before := range u.hosts {
 		now := k.usage()
-		if now.secured != before.secured {
+		if now.hasHTTPS != before.hasHTTPS {
 			u.markOverlapping(k)
 		}
-		if now.held == before.held {
+		if now.hasHolder == before.hasHolder {
 			continue
 		}
 		if len(k.port.shared) > 0 {
-			k.port.plaintext().listHost(k.hostname)
+			k.port.plaintextListener().updateHostStatus(k.hostname)
 		}
-		for w := range wider(k.hostname) {
+		for w := range coveringHostnames(k.hostname) {
 			if l := k.port.holder(w); l != nil && l.served() {
 				covered[l] = append(covered[l], k.hostname)
 			}
 		}
 	}
 	for l, hostnames := range covered {
-		u.updateWider(l, hostnames)
+		u.updateCoveringListener(l, hostnames)
 	}
 }
 
-// listAll updates the statuses in the RouteConfigurations of all HTTPS listeners of a port.
-func (p *port) listAll() {
+// updateAllHostStatuses updates the default status codes in the RouteConfigurations of all HTTPS listeners of a port.
+func (p *port) updateAllHostStatuses() {
 	for _, d := range p.directory.domains {
 		if l := p.holder(anyHost(d)); len(l.configs) > 0 {
 			l.listHosts()
@@ -334,37 +340,39 @@ func (p *port) listAll() {
 	}
 }
 
-// plaintext returns a listener that stands for all plaintext listeners of a port.
-func (p *port) plaintext() *listener {
+// plaintextListener returns a listener that stands for all plaintext listeners of a port.
+func (p *port) plaintextListener() *listener {
 	return &listener{Listener: &record.Listener{Protocol: protocolHTTP, Port: p.number}, port: p, configs: p.shared}
 }
 
-// updateWider updates a listener whose hostname covers some that came or went. It gains or loses these hosts.
-func (u *update) updateWider(l *listener, hostnames []string) {
+// updateCoveringListener updates a listener whose hostname covers hostnames that were added or removed. The listener
+// loses or gains these hosts.
+func (u *listenerUpdate) updateCoveringListener(l *listener, hostnames []string) {
 	if l.Protocol == protocolHTTPS && len(l.configs) > 0 {
 		for _, h := range hostnames {
-			l.listHost(h)
+			l.updateHostStatus(h)
 		}
 	}
 	if l.certificates != nil {
 		u.g.serveChains(l)
 	}
 	if len(l.configs) == 0 && len(l.flows) == 0 {
-		return // it is not installed yet, so all its routes are attached again
+		return // The listener is not installed yet, so all its routes are attached again anyway.
 	}
 	changed := map[string]bool{}
 	for _, h := range hostnames {
 		changed[h] = true
 	}
 	for k := range u.s.childrenOf(u.g, l.set) {
-		if u.s.routes[k].names(u.g.fleet, changed) {
+		if u.s.routes[k].hasHostnameUnder(u.g.fleet, changed) {
 			u.reattach(k)
 		}
 	}
 }
 
-// names reports whether one of some hostnames covers a hostname of the route, in any content that is in use.
-func (r *routeState) names(fleet string, hostnames map[string]bool) bool {
+// hasHostnameUnder reports whether any of the given hostnames covers a hostname of the route, in its newest or its
+// served content.
+func (r *routeState) hasHostnameUnder(fleet string, hostnames map[string]bool) bool {
 	if r == nil {
 		return false
 	}
@@ -382,7 +390,7 @@ func (r *routeState) names(fleet string, hostnames map[string]bool) bool {
 }
 
 func coveredBy(hostnames map[string]bool, host string) bool {
-	if len(hostnames) <= 8 { // usually there is one, and comparing allocates nothing
+	if len(hostnames) <= 8 { // Usually there is only one hostname, and comparing allocates nothing.
 		for h := range hostnames {
 			if covers(h, host) {
 				return true
@@ -390,7 +398,7 @@ func coveredBy(hostnames map[string]bool, host string) bool {
 		}
 		return false
 	}
-	for w := range wider(host) {
+	for w := range coveringHostnames(host) {
 		if hostnames[w] {
 			return true
 		}
@@ -398,9 +406,10 @@ func coveredBy(hostnames map[string]bool, host string) bool {
 	return hostnames[host]
 }
 
-// markOverlapping marks the statuses of the listeners whose hostnames overlap with one.
-func (u *update) markOverlapping(k hostKey) {
-	for _, h := range slices.AppendSeq(slices.Collect(wider(k.hostname)), k.port.below[k.hostname].All()) {
+// markOverlapping schedules a status update for the listeners whose hostnames overlap with the hostname of k.
+func (u *listenerUpdate) markOverlapping(k hostKey) {
+	for _, h := range slices.AppendSeq(slices.Collect(coveringHostnames(k.hostname)),
+		k.port.coveredHosts[k.hostname].All()) {
 		for _, l := range k.port.byHost[h] {
 			u.markStatus(l.set)
 		}

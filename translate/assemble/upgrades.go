@@ -7,36 +7,38 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A connection manager either ignores offers of envoy.Upgrades, or leaves them to its routes, which can only accept
-// them or answer 403. It ignores them until a policy allows one. This is the one part of a listener that depends on
-// policies and routes, so it does so only where their authors could take the requests that it drains anyway.
+// A connection manager either ignores requests to upgrade to one of envoy.Upgrades, or leaves them to its routes, which
+// can only accept them or answer 403. It ignores them until a policy allows one of these protocols. This is the only
+// part of a listener that depends on policies and routes, and changing it drains connections. So a policy or a route
+// changes it only where its author could capture the drained requests anyway.
 
-// upgradingRoutes tracks the routes of a Gateway whose policies allow upgrades. Connection managers are named by
-// configName.
+// upgradingRoutes tracks the routes of a Gateway whose policies allow HTTP upgrades. It identifies a connection manager
+// by its configName.
 type upgradingRoutes struct {
-	listeners map[record.Key][]*listener // by route: those that accept it
-	counts    map[string]int             // by manager
-	dirty     map[string]*listener       // by manager that gained its first or lost its last: one of its listeners
+	listeners map[record.Key][]*listener // by route: the listeners that accept the route
+	counts    map[string]int             // number of routes, by connection manager
+	dirty     map[string]*listener       // one listener of each manager that gained its first or lost its last route
 }
 
 func newUpgradingRoutes() upgradingRoutes {
 	return upgradingRoutes{map[record.Key][]*listener{}, map[string]int{}, map[string]*listener{}}
 }
 
-// namesUpgrades reports whether a policy allows any protocol. It does not look at the compiled rules, which lose their
-// upgrades while a backend is missing.
-func namesUpgrades(a record.Attached) bool {
+// allowsUpgrades reports whether a policy allows an upgrade to any protocol. It does not look at the compiled rules,
+// because they lose their upgrades while a backend is missing.
+func allowsUpgrades(a record.Attached) bool {
 	return slices.ContainsFunc(a.Settings,
 		func(s record.Setting) bool { return s.Field == "upgrades" && s.Enabled() })
 }
 
-// placeUpgrades replaces the attachment of a route. It counts for all listeners that accept it, also if another
-// listener has taken its hostnames, or else the owner of that one could drain them.
+// placeUpgrades updates the upgrade counts for a route's new attachment. The route counts for every listener that
+// accepts it, even if another listener has taken the route's hostnames. Otherwise the owner of that other listener
+// could drain the connections of the accepting listeners.
 func (g *gateway) placeUpgrades(k record.Key, s *served, a *attachment) {
 	u := g.upgrading
 	before := u.listeners[k]
 	delete(u.listeners, k)
-	if a != nil && s != nil && slices.ContainsFunc(s.route.Policies, namesUpgrades) {
+	if a != nil && s != nil && slices.ContainsFunc(s.route.Policies, allowsUpgrades) {
 		for _, o := range a.outcomes {
 			u.listeners[k] = append(u.listeners[k], o.taken...)
 		}
@@ -55,14 +57,15 @@ func (g *gateway) placeUpgrades(k record.Key, s *served, a *attachment) {
 	count(before, -1)
 }
 
-// ignoresUpgrades reports whether the connection manager of a listener ignores offers of envoy.Upgrades.
+// ignoresUpgrades reports whether the connection manager of a listener ignores requests to upgrade to one of
+// envoy.Upgrades.
 func (g *gateway) ignoresUpgrades(l *listener) bool {
 	if !g.applies(format.IgnoredUpgrades) || g.upgrading.counts[configName(g.fleet, l)] > 0 {
 		return false
 	}
 	allows := func(policies []record.Attached, section string) bool {
 		return slices.ContainsFunc(policies,
-			func(a record.Attached) bool { return a.Section == section && namesUpgrades(a) })
+			func(a record.Attached) bool { return a.Section == section && allowsUpgrades(a) })
 	}
 	switch own := g.record.Policies; {
 	case allows(own, ""):
@@ -70,7 +73,7 @@ func (g *gateway) ignoresUpgrades(l *listener) bool {
 	case l.Protocol == protocolHTTP:
 		sharing := filter(g.record.Listeners,
 			func(m record.Listener) bool { return m.Protocol == protocolHTTP && m.Port == l.Port })
-		return !g.admitsSets() && !slices.ContainsFunc(sharing,
+		return !g.allowsListenerSets() && !slices.ContainsFunc(sharing,
 			func(m record.Listener) bool { return m.Allowed != sharing[0].Allowed || allows(own, m.Name) })
 	case l.set != nil:
 		return !allows(l.set.record.Policies, "") && !allows(l.set.record.Policies, l.Name)
@@ -79,11 +82,11 @@ func (g *gateway) ignoresUpgrades(l *listener) bool {
 	}
 }
 
-func (g *gateway) admitsSets() bool {
+func (g *gateway) allowsListenerSets() bool {
 	return g.record.AllowedListeners != nil && g.record.AllowedListeners.From != "None"
 }
 
-// flushUpgrades rebuilds the filter chains whose routes have gained their first upgrade, or lost their last.
+// flushUpgrades rebuilds the filter chains that have gained their first route with upgrades, or lost their last.
 func (g *gateway) flushUpgrades() {
 	for name, was := range g.upgrading.dirty {
 		delete(g.upgrading.dirty, name)
@@ -97,7 +100,7 @@ func (g *gateway) flushUpgrades() {
 		for i := 0; set != nil && i < len(set.listeners); i++ {
 			if l := set.listeners[i]; l.id == was.id && l.Protocol == protocolHTTPS && l.served() {
 				g.unserveChains(l)
-				l.block, l.managers, _ = g.blockOf(l) // check has built them before
+				l.block, l.managers, _ = g.blockOf(l) // This cannot fail: gateway.check has built the chains before.
 				g.serveChains(l)
 				g.dirtyPorts[l.port] = struct{}{}
 			}

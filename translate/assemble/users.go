@@ -9,17 +9,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Each fleet keeps the backends that its Gateway refers to, and the State keeps the fleets of each backend. A change of
-// a backend, or the status of its policy, therefore looks neither at other fleets nor at other backends.
+// Each fleet tracks the backends that its Gateway refers to, and the State tracks the fleets that use each backend. So
+// handling a changed backend, or computing the status of its policy, visits no other fleets and no other backends.
 
-// refersTo reports whether a route, a listener filter or the tracer of a Gateway refers to a backend. That counts even
-// if no resource uses the backend: its policies may say why not.
+// refersTo reports whether a route, a listener filter or the tracer of a Gateway refers to a backend. A reference
+// counts even if no resource uses the backend, because the status of the backend's policies may explain why.
 func (g *gateway) refersTo(backend record.Key) bool {
 	t := g.record.Tracing
 	return len(g.backends[backend]) > 0 || g.named[backend] > 0 || t != nil && t.Collector == backend
 }
 
-// allBackends returns the backends that a Gateway refers to, some of them twice.
+// allBackends returns the backends that a Gateway refers to. The result may have duplicates.
 func (g *gateway) allBackends() []record.Key {
 	out := slices.AppendSeq(slices.Collect(maps.Keys(g.backends)), maps.Keys(g.named))
 	if t := g.record.Tracing; t != nil {
@@ -28,14 +28,14 @@ func (g *gateway) allBackends() []record.Key {
 	return out
 }
 
-// countNamed adds to the numbers of listener filters and routes of streams that name some backends.
+// countNamed adds more to each backend's count of the listener filters and L4 routes that name it.
 func (g *gateway) countNamed(backends []record.Key, more int) {
 	for _, b := range backends {
 		tally(g.named, b, more)
 	}
 }
 
-// noteBackends updates the backends of a fleet, its imports and servers, and the client certificates of these backends.
+// noteBackends updates a fleet's sets of backends, imports and servers, and the client certificates of these backends.
 func (f *fleet) noteBackends(d *changeSet, s *State) {
 	if d.all {
 		for _, k := range slices.AppendSeq(f.gateway.allBackends(), maps.Keys(f.backends)) {
@@ -43,7 +43,7 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 		}
 	}
 	for k := range d.backends {
-		f.countClient(f.backends[k], -1)
+		f.countClientCert(f.backends[k], -1)
 		delete(f.backends, k)
 		delete(f.imports, k)
 		if _, was := f.servers[k]; was {
@@ -54,7 +54,7 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 			continue
 		}
 		f.backends[k] = liveAs[record.Backend](s.entries[k].forFleet(f.name)).ClientKey()
-		f.countClient(f.backends[k], 1)
+		f.countClientCert(f.backends[k], 1)
 		if isImport(k) {
 			f.imports[k] = struct{}{}
 		}
@@ -64,7 +64,7 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 	}
 }
 
-func (f *fleet) countClient(secret *record.Key, more int) {
+func (f *fleet) countClientCert(secret *record.Key, more int) {
 	if secret != nil {
 		tally(f.secrets, *secret, more)
 		f.gateway.dirtySecrets[*secret] = struct{}{}
@@ -78,7 +78,7 @@ func (s *State) indexUsers(f *fleet, d *changeSet, w *work) {
 			s.setUser(k, f.key, now, w)
 		}
 	}
-	if d.servers { // see withheldSettings
+	if d.servers { // The statuses of the Gateway's policies depend on its servers: see withheldSettings.
 		s.markPoliciesOf(f.key, w)
 	}
 }
@@ -116,7 +116,7 @@ func (s *State) usersOf(backend record.Key) iter.Seq[*fleet] {
 	}
 }
 
-// targetOf returns the key that stands for all backends of the same object, which is what policies target.
+// targetOf returns the key that stands for all backends of the same object. Policies target that key.
 func targetOf(backend record.Key) record.Key {
 	backend.Name = backendref.TargetOf(backend.Name)
 	return backend

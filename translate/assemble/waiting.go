@@ -7,7 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// waitingFor returns what a record waits for while another one that it refers to is missing.
+// waitingFor returns the message for a record that is waiting for the missing record k.
 func waitingFor(k record.Key) string {
 	kind, name := k.BackendObject()
 	switch source := backendref.Named(kind).Endpoints; {

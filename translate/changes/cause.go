@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// causeOf describes a change by its cause, where the records tell it, and not by its many effects on Envoy's
-// configuration. It returns nil if they do not.
+// causeOf describes a change by its cause instead of by its many effects on Envoy's configuration. It returns nil if
+// the records do not reveal the cause.
 func causeOf(kind record.Kind, before, after []byte) []Difference {
 	switch kind {
 	case record.KindRoute:
@@ -23,16 +23,16 @@ func causeOf(kind record.Kind, before, after []byte) []Difference {
 			return backendCause(a, b)
 		}
 	case record.KindGateway, record.KindListenerSet:
-		var a, b listening
+		var a, b listenerOwner
 		if record.Unmarshal(before, &a) == nil && record.Unmarshal(after, &b) == nil && a.Object == b.Object {
-			return listeningCause(a, b)
+			return listenerOwnerCause(a, b)
 		}
 	}
 	return nil
 }
 
-// listening is what the records of Gateways and ListenerSets have in common.
-type listening struct {
+// listenerOwner holds the fields that the records of Gateways and ListenerSets have in common.
+type listenerOwner struct {
 	Object   record.Object
 	Problems []record.Problem
 	Policies []record.Attached
@@ -40,12 +40,12 @@ type listening struct {
 	Infrastructure *record.Infrastructure
 }
 
-// listeningCause returns the policies and the settings of EnvoyFleets that changed a Gateway or a ListenerSet, with the
+// listenerOwnerCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and the
 // problems that they cause.
-func listeningCause(a, b listening) []Difference {
+func listenerOwnerCause(a, b listenerOwner) []Difference {
 	out := policyCause(a.Policies, b.Policies, false)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
-	if !invalid { // the record of an invalid one lacks the settings that were asked for
+	if !invalid { // The record of an invalid EnvoyFleet lacks the requested settings.
 		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
 	}
 	if len(out) == 0 {
@@ -60,10 +60,10 @@ func fleetTree(i *record.Infrastructure) any {
 	if i == nil || json.Unmarshal([]byte(i.Parameters), &fields) != nil || len(fields) == 0 {
 		return nil
 	}
-	return keepZeros(fields)
+	return spellOutZeros(fields)
 }
 
-func (l listening) allProblems() []record.Problem {
+func (l listenerOwner) allProblems() []record.Problem {
 	out := slices.Clone(l.Problems)
 	for _, a := range l.Policies {
 		if a.Guard != nil && a.Guard.Problem != nil {
@@ -73,8 +73,8 @@ func (l listening) allProblems() []record.Problem {
 	return out
 }
 
-// routeCause returns what the author changed, or else the problems that a change of another object caused or solved.
-// With both it names the policies that changed.
+// routeCause returns the author's edits to a route. If there are none, it returns the problems that a change to another
+// object caused or solved. In both cases it also names the policies that changed.
 func routeCause(a, b record.Route) []Difference {
 	policies := policyCause(a.Policies, b.Policies, !reflect.DeepEqual(a.Rules, b.Rules))
 	var specA, specB any

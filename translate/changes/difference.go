@@ -6,10 +6,11 @@ import "strings"
 
 // Difference is one line of a comparison.
 type Difference struct {
-	Type string `json:"type,omitempty"` // one of the constants below, "" = any other change
-	Path string `json:"path,omitempty"` // of the field, "" = the line is not about one field
+	Type string `json:"type,omitempty"` // one of the constants below; empty for any other change
+	Path string `json:"path,omitempty"` // path of the field; empty if the line is not about one field
 	Text string `json:"text"`           // the line without its path
-	// Old and New are the values, or outlines of them; "" = there is none, or it is too long to be shown.
+	// Old and New are the values, or summaries of them. Each is empty if there is no value, or if the value is too long
+	// to show.
 	Old string `json:"old,omitempty"`
 	New string `json:"new,omitempty"`
 }
@@ -21,7 +22,7 @@ const (
 	Replaced      = "Replaced" // Old has become New
 	NewProblem    = "NewProblem"
 	SolvedProblem = "SolvedProblem"
-	OfPolicy      = "OfPolicy" // an AccessPolicy or a TrafficPolicy has come, gone or changed
+	OfPolicy      = "OfPolicy" // an AccessPolicy or a TrafficPolicy was added, removed or changed
 )
 
 // String returns the line.
@@ -40,7 +41,7 @@ func Lines(all []Difference) (out []string) {
 	return out
 }
 
-// added returns the difference of a new field or item, whose value may be "".
+// added returns the difference for a new field or list item. value may be empty.
 func added(path, value string) Difference {
 	return Difference{Type: Added, Path: path, Text: strings.TrimSpace("added " + value), New: value}
 }

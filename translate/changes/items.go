@@ -8,19 +8,19 @@ import (
 	"strings"
 )
 
-// differingItems compares two lists. Items that both have are aligned first, so that one inserted rule is one line, and
-// not a change of all that follow it.
+// differingItems compares two lists. It first aligns the items that both lists have, so that an inserted rule yields
+// one line, and not a change to every later rule.
 func differingItems(path string, a, b []any) (out []Difference) {
 	i, j := 0, 0
-	for _, next := range append(common(a, b), [2]int{len(a), len(b)}) {
+	for _, next := range append(commonSubsequence(a, b), [2]int{len(a), len(b)}) {
 		for ; i < next[0] && j < next[1]; i, j = i+1, j+1 {
 			out = append(out, differences(fmt.Sprintf("%s[%d]", path, j), a[i], b[j])...)
 		}
 		for ; i < next[0]; i++ {
-			out = append(out, removed(fmt.Sprintf("%s[%d]", path, i), outline(a[i])))
+			out = append(out, removed(fmt.Sprintf("%s[%d]", path, i), summarizeItem(a[i])))
 		}
 		for ; j < next[1]; j++ {
-			out = append(out, added(fmt.Sprintf("%s[%d]", path, j), outline(b[j])))
+			out = append(out, added(fmt.Sprintf("%s[%d]", path, j), summarizeItem(b[j])))
 		}
 		if i < len(a) { // Aligned items may still differ in the details of a problem.
 			out = append(out, differences(fmt.Sprintf("%s[%d]", path, j), a[i], b[j])...)
@@ -30,9 +30,9 @@ func differingItems(path string, a, b []any) (out []Difference) {
 	return out
 }
 
-// common returns the positions of a longest sequence of items that two lists have in the same order. The API limits
-// lists to some dozens of items.
-func common(a, b []any) (pairs [][2]int) {
+// commonSubsequence returns the index pairs of a longest common subsequence of two lists. The API limits lists to a few
+// dozen items.
+func commonSubsequence(a, b []any) (pairs [][2]int) {
 	texts := func(list []any) (out []string) {
 		for _, item := range list {
 			out = append(out, text(item))
@@ -40,7 +40,7 @@ func common(a, b []any) (pairs [][2]int) {
 		return out
 	}
 	x, y := texts(a), texts(b)
-	longest := make([][]int, len(x)+1) // of the items from these positions on
+	longest := make([][]int, len(x)+1) // longest[i][j] is the length of the result for x[i:] and y[j:].
 	longest[len(x)] = make([]int, len(y)+1)
 	for i := len(x) - 1; i >= 0; i-- {
 		longest[i] = make([]int, len(y)+1)
@@ -64,10 +64,11 @@ func common(a, b []any) (pairs [][2]int) {
 	return pairs
 }
 
-// outline returns the first values of an item for the end of a line, by which a reader recognizes it.
-func outline(item any) string {
+// summarizeItem returns the first few values of a list item, so that a reader can recognize the item. The result goes
+// at the end of a line.
+func summarizeItem(item any) string {
 	const most = 4
-	values := leaves("", "", item)
+	values := leafValues("", "", item)
 	switch {
 	case len(values) == 0:
 		return ""
@@ -77,34 +78,34 @@ func outline(item any) string {
 	return "(" + strings.Join(values, ", ") + ")"
 }
 
-// usual are the defaults that an API server fills in, which tell nothing about an item.
-var usual = []string{"group gateway.networking.k8s.io", "kind Gateway", "kind Service", "weight 1", "type PathPrefix",
-	"type Exact"}
+// defaultValues lists the defaults that the API server fills in. They do not help to identify an item.
+var defaultValues = []string{"group gateway.networking.k8s.io", "kind Gateway", "kind Service", "weight 1",
+	"type PathPrefix", "type Exact"}
 
-// telling are the fields that come first in an outline, the most telling one last.
-var telling = []string{"protocol", "port", "hostname", "match", "matches", "name"}
+// identifyingFields lists the fields that come first in the summary of an item. The most useful field is last.
+var identifyingFields = []string{"protocol", "port", "hostname", "match", "matches", "name"}
 
-// leaves returns the values below a field, each with the last two parts of its path.
-func leaves(parent, name string, v any) (out []string) {
+// leafValues returns the values below a field, each prefixed with the last two parts of its path.
+func leafValues(parent, name string, v any) (out []string) {
 	switch v := withoutEmpty(v).(type) {
 	case nil:
 	case []any:
 		for _, item := range v {
-			out = append(out, leaves(parent, name, item)...)
+			out = append(out, leafValues(parent, name, item)...)
 		}
 	case map[string]any:
-		rank := func(field string) int { return slices.Index(telling, lowerFirst(field)) }
+		rank := func(field string) int { return slices.Index(identifyingFields, lowerFirst(field)) }
 		for _, field := range slices.SortedFunc(maps.Keys(v), func(a, b string) int {
 			return cmp.Or(cmp.Compare(rank(b), rank(a)), cmp.Compare(a, b))
 		}) {
-			out = append(out, leaves(name, lowerFirst(field), v[field])...)
+			out = append(out, leafValues(name, lowerFirst(field), v[field])...)
 		}
 	default:
 		value := name
 		if shown(v) != "" {
 			value += " " + shown(v)
 		}
-		if !slices.Contains(usual, value) {
+		if !slices.Contains(defaultValues, value) {
 			out = append(out, strings.TrimPrefix(parent+"."+value, "."))
 		}
 	}

@@ -9,59 +9,60 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy is compiled into the records of its targets. The history shows an edit of it once, as a change of the
-// policy, and the targets name it as their cause.
+// A policy is compiled into the records of its targets. The history shows an edit to a policy only once, as a change of
+// the policy. The changes of its targets name the policy as their cause.
 
-// policyTree shows a policy as its spec, if the record has that.
+// policyTree returns the tree to compare for a policy: its spec if the record has one, or else the whole record.
 func policyTree(p record.Policy) (any, error) {
 	var fields map[string]any
 	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
 		return asTree(p)
 	}
 	fields["problems"] = problemLeaves(p.Problems)
-	return keepZeros(fields), nil
+	return spellOutZeros(fields), nil
 }
 
-// keepZeros spells out false and empty objects. In a policy they are settings, which differ from an omitted field.
-func keepZeros(v any) any {
+// spellOutZeros turns booleans and empty objects into strings, so that false and {} are not dropped as empty. In a
+// policy they are settings, and differ from an omitted field.
+func spellOutZeros(v any) any {
 	switch v := v.(type) {
 	case bool:
 		return text(v)
 	case []any:
 		for i := range v {
-			v[i] = keepZeros(v[i])
+			v[i] = spellOutZeros(v[i])
 		}
 	case map[string]any:
 		if len(v) == 0 {
 			return "{}"
 		}
 		for name := range v {
-			v[name] = keepZeros(v[name])
+			v[name] = spellOutZeros(v[name])
 		}
 	}
 	return v
 }
 
-// label returns the kind and the name of a policy, with the section that it applies to.
-func label(a record.Attached) string {
+// policyLabel returns the kind and the name of a policy, with the section that it applies to.
+func policyLabel(a record.Attached) string {
 	if a.Section == "" {
 		return a.Policy.Kind + " " + a.Policy.Name
 	}
 	return a.Policy.Kind + " " + a.Policy.Name + " (for " + a.Section + ")"
 }
 
-// policyCause returns the policies that came, went or changed between two versions of a record. rulesDiffer says
-// whether the record is a route whose compiled rules have changed.
+// policyCause returns the policies that were added, removed or changed between two versions of a record. rulesDiffer
+// says whether the record is a route whose compiled rules have changed.
 func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Difference) {
 	add := func(a record.Attached, text string) {
-		d := Difference{Text: label(a) + ": " + text}
+		d := Difference{Text: policyLabel(a) + ": " + text}
 		if record.HasTargets(a.Policy.Kind) {
 			d.Type = OfPolicy
 		}
 		out = append(out, d)
 	}
 	find := func(in []record.Attached, a record.Attached) int {
-		return slices.IndexFunc(in, func(b record.Attached) bool { return label(a) == label(b) })
+		return slices.IndexFunc(in, func(b record.Attached) bool { return policyLabel(a) == policyLabel(b) })
 	}
 	for _, b := range after {
 		at := find(before, b)
@@ -70,7 +71,8 @@ func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Diffe
 			continue
 		}
 		a := before[at]
-		// The same version of a policy reads otherwise after a rewording, or a change of a RouteFilter's ConfigMap.
+		// The same version of a policy can have different texts: after a release rewords them, or after the ConfigMap
+		// of a RouteFilter changes.
 		textsCount := a.Policy != b.Policy || rulesDiffer && !record.HasTargets(b.Policy.Kind)
 		edits := differences("", settingsTree(a), settingsTree(b))
 		edits = slices.DeleteFunc(edits, func(d Difference) bool {
@@ -79,11 +81,12 @@ func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Diffe
 		switch {
 		case a.Policy != b.Policy && (record.HasTargets(b.Policy.Kind) || len(edits) == 0):
 			add(b, "changed")
-		case len(edits) > 0: // a RouteFilter has no entry of its own, and neither has the ConfigMap of a policy
+		case len(edits) > 0: // Neither a RouteFilter nor a policy's ConfigMap has a history entry of its own.
 			for _, edit := range edits {
 				add(b, edit.String())
 			}
-		case a.Guard != nil && b.Guard != nil && a.Guard.Digest != b.Guard.Digest, configs(a) != configs(b):
+		case a.Guard != nil && b.Guard != nil && a.Guard.Digest != b.Guard.Digest,
+			compiledSettings(a) != compiledSettings(b):
 			add(b, "an object that it refers to changed")
 		}
 	}
@@ -106,14 +109,14 @@ func settingsTree(a record.Attached) map[string]any {
 	return out
 }
 
-func configs(a record.Attached) (out string) {
+func compiledSettings(a record.Attached) (out string) {
 	for _, s := range a.Settings {
 		out += string(s.Config) + string(s.Action)
 	}
 	return out
 }
 
-// withPolicies replaces the policies in the tree of a record by their names and settings. Their compiled form differs
+// withPolicies replaces the policies in the tree of a record with their names and settings. Their compiled form differs
 // between member clusters, and tells a reader nothing.
 func withPolicies(tree any, policies []record.Attached) any {
 	fields, ok := tree.(map[string]any)
@@ -124,9 +127,9 @@ func withPolicies(tree any, policies []record.Attached) any {
 	delete(fields, "Policies")
 	var names, settings []any
 	for _, a := range policies {
-		names = append(names, label(a))
+		names = append(names, policyLabel(a))
 		for _, s := range a.Settings {
-			name := label(a) + " " + s.Field
+			name := policyLabel(a) + " " + s.Field
 			settings = append(settings, worded{text: name + "=" + s.Value, facts: name + " " + a.Policy.Version()})
 		}
 	}
@@ -136,12 +139,13 @@ func withPolicies(tree any, policies []record.Attached) any {
 	return fields
 }
 
-// portableSettings returns the settings of the policies of a record for a comparison between member clusters, in which
-// versions mean nothing. rules is the portable tree of the compiled rules, which are the facts of a RouteFilter.
+// portableSettings returns the settings of a record's policies for a comparison between member clusters, where object
+// versions mean nothing. rules is the portable tree of the compiled rules. The settings of a RouteFilter are compared
+// by the rules that it applies to.
 func portableSettings(policies []record.Attached, rules []any) (out []any) {
 	for _, a := range policies {
 		for _, s := range a.Settings {
-			name := label(a) + " " + s.Field
+			name := policyLabel(a) + " " + s.Field
 			leaf := worded{text: name + "=" + s.Value, facts: name + "=" + s.Value}
 			if !record.HasTargets(a.Policy.Kind) {
 				leaf.facts = name
@@ -157,7 +161,7 @@ func portableSettings(policies []record.Attached, rules []any) (out []any) {
 	return out
 }
 
-// withoutPolicyFilters leaves in the tree of a match only the filters that its rule has by itself.
+// withoutPolicyFilters removes the filters of policies from the tree of a match, and keeps the rule's own filters.
 func withoutPolicyFilters(match map[string]any, r *record.Route, rule int) {
 	all, _ := match["typedPerFilterConfig"].(map[string]any)
 	if len(r.Policies) == 0 || all == nil {

@@ -10,21 +10,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Releases word messages and the texts of settings differently, and a stored record keeps its words. So a tree holds
-// such a text together with the facts that it describes, and other words for the same facts are no difference.
+// Releases word messages and settings differently, and a stored record keeps its original wording. So a tree stores
+// each such text together with the facts that it describes. Different words for the same facts do not count as a
+// difference.
 
-// worded is a leaf of a tree with a text for people.
+// worded is a tree leaf that holds a human-readable text and the facts that the text describes.
 type worded struct {
 	text  string
 	facts string
-	// details are the facts that only some format levels store, "" = unknown. They count if both leaves have them.
+	// details holds the facts that only some format levels store, and is empty if they are unknown. They are compared
+	// only if both leaves have them.
 	details string
 }
 
-// MarshalJSON leaves out what may differ between leaves that are the same.
+// MarshalJSON encodes only the facts, because the other fields may differ between equivalent leaves.
 func (w worded) MarshalJSON() ([]byte, error) { return json.Marshal(w.facts) }
 
-// same reports whether two leaves say the same.
+// same reports whether two leaves are equivalent.
 func same(a, b any) bool {
 	x, isWordedA := a.(worded)
 	y, isWordedB := b.(worded)
@@ -34,7 +36,7 @@ func same(a, b any) bool {
 	return x.text == y.text || x.facts == y.facts && (x.details == y.details || x.details == "" || y.details == "")
 }
 
-// unmatched returns the texts of the leaves that only one of two lists has. A reworded leaf stands for only one leaf of
+// unmatched returns the texts of the leaves that only one of two lists has. A reworded leaf matches only one leaf of
 // the other list, because several problems of a rule can have the same facts.
 func unmatched(a, b []any) (gone, come []string) {
 	without := func(list, others []any) []any {
@@ -78,8 +80,8 @@ func problemLeaves(problems []record.Problem) (out []any) {
 	return out
 }
 
-// problemIn returns the leaf of a part of a tree, if that part is a problem.
-func problemIn(v any) (leaf worded, found bool) {
+// asProblemLeaf converts a subtree to a leaf, if the subtree is a record.Problem.
+func asProblemLeaf(v any) (leaf worded, found bool) {
 	var p record.Problem
 	fields, _ := v.(map[string]any)
 	if fields["reason"] == nil || fields["message"] == nil || json.Unmarshal([]byte(text(v)), &p) != nil {
@@ -88,25 +90,27 @@ func problemIn(v any) (leaf worded, found bool) {
 	return problemLeaf(p), true
 }
 
-// markWords replaces the texts for people in the tree of a record by worded leaves. A problem in a list becomes one.
+// markWords replaces the human-readable texts in the tree of a record with worded leaves. A problem in a list becomes a
+// single leaf.
 func markWords(v any) {
 	switch v := v.(type) {
 	case []any:
 		for i, item := range v {
-			if leaf, found := problemIn(item); found {
+			if leaf, found := asProblemLeaf(item); found {
 				v[i] = leaf
 			}
 			markWords(v[i])
 		}
 	case map[string]any:
-		if leaf, found := problemIn(v); found {
+		if leaf, found := asProblemLeaf(v); found {
 			v["message"] = leaf
 			delete(v, "code") // These fields appear when an upgrade is finished.
 			delete(v, "cause")
 			delete(v, "field")
 		}
-		if guard, isPolicy := v["Guard"].(map[string]any); isPolicy { // a global policy
-			markPolicy(v, text(guard["Digest"]))
+		// Only the record of a global policy has this field.
+		if guard, isPolicy := v["Guard"].(map[string]any); isPolicy {
+			markPolicyTexts(v, text(guard["Digest"]))
 		}
 		for _, below := range v {
 			markWords(below)
@@ -114,19 +118,20 @@ func markWords(v any) {
 	}
 }
 
-// markPolicy marks the texts in the tree of an AccessPolicy, which describe the checks that have a digest.
-func markPolicy(v any, digest string) {
+// markPolicyTexts replaces the texts in the tree of an AccessPolicy with worded leaves. Their facts are the digest of
+// the checks that the texts describe.
+func markPolicyTexts(v any, digest string) {
 	switch v := v.(type) {
 	case []any:
 		for _, item := range v {
-			markPolicy(item, digest)
+			markPolicyTexts(item, digest)
 		}
 	case map[string]any:
 		for name, below := range v {
 			if words, isText := below.(string); isText && (name == "Value" || name == "Text" || name == "Idle") {
 				v[name] = worded{text: words, facts: digest}
 			}
-			markPolicy(below, digest)
+			markPolicyTexts(below, digest)
 		}
 	}
 }

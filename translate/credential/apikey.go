@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// Keys has the names of clients by the SHA-256 of their API keys.
+// Keys maps the SHA-256 hash of each API key to the name of its client.
 type Keys map[string]string
 
 // HashKeys is like ReadKeys, but fails if a key cannot be used.
-func HashKeys(data map[string][]byte) (Keys, error) { return strictly(ReadKeys(data)) }
+func HashKeys(data map[string][]byte) (Keys, error) { return failIfSkipped(ReadKeys(data)) }
 
-// ReadKeys returns the Keys for the data of a Secret, and an error for each that it skips. White space around a key is
-// not a part of it. A key of several clients counts for none of them, because it does not tell who calls.
+// ReadKeys returns the Keys for the data of a Secret, and an error for each key that it skips. It trims white space
+// around a key. A key that several clients share is valid for none of them, because it does not identify the caller.
 func ReadKeys(data map[string][]byte) (_ Keys, skipped []error, _ error) {
 	switch {
 	case len(data) == 0:
@@ -28,7 +28,7 @@ func ReadKeys(data map[string][]byte) (_ Keys, skipped []error, _ error) {
 	}
 	out, first := Keys{}, Keys{}
 	for _, client := range slices.Sorted(maps.Keys(data)) {
-		key := strings.TrimFunc(decode(data[client]), isBlank)
+		key := strings.TrimFunc(decodeText(data[client]), isBlank)
 		switch hash, err := hashKey(key), checkKey(client, key); {
 		case err != nil:
 			skipped = append(skipped, err)
@@ -42,17 +42,17 @@ func ReadKeys(data map[string][]byte) (_ Keys, skipped []error, _ error) {
 	if len(out) == 0 {
 		return nil, skipped, skipped[0]
 	}
-	if size := len(out.Bytes()); size > maxFile {
+	if size := len(out.Bytes()); size > maxFileBytes {
 		return nil, skipped, fmt.Errorf(
-			"its names and the hashes of its keys have %d bytes, the limit is %d: remove some", size, maxFile)
+			"its names and the hashes of its keys have %d bytes, the limit is %d: remove some", size, maxFileBytes)
 	}
 	return out, skipped, nil
 }
 
 func checkKey(client, key string) error {
 	switch {
-	case key == "" || len(key) > maxKey:
-		return fmt.Errorf("the key of %s is empty or has more than %d bytes: replace it", client, maxKey)
+	case key == "" || len(key) > maxKeyBytes:
+		return fmt.Errorf("the key of %s is empty or has more than %d bytes: replace it", client, maxKeyBytes)
 	case strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
 		return fmt.Errorf("the key of %s is not one word of printable ASCII: replace it", client)
 	}
@@ -70,7 +70,7 @@ func (k Keys) Client(key string) string { return k[hashKey(key)] }
 
 // Bytes returns the form that ParseKeys reads.
 func (k Keys) Bytes() []byte {
-	text, _ := json.Marshal(k) // it cannot fail for a map of strings
+	text, _ := json.Marshal(k) // Marshalling a map of strings cannot fail.
 	return text
 }
 

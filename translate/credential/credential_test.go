@@ -73,8 +73,8 @@ func TestBadFilesAreNamedButNotQuoted(t *testing.T) {
 		"hunter:$5$rounds=99999999999999999999$" + sha256Rest: "line 3 has a number of rounds",
 		strings.Repeat("hunter", 50) + ":" + sha1:             "line 3 has a name of more than 255 bytes",
 
-		many.String():                "it has 5001 users",
-		strings.Repeat("#", maxFile): "the limit is 524288",
+		many.String():                     "it has 5001 users",
+		strings.Repeat("#", maxFileBytes): "the limit is 524288",
 	} {
 		_, err := ParseUsers([]byte("# staff\r\nalice:" + sha1 + "\r\n" + line))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") {

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Users are the users of an htpasswd file, with the hashes of their passwords.
+// Users maps the user names of an htpasswd file to their password hashes.
 type Users map[string]Hash
 
 // Hash is the hash of a password.
@@ -26,43 +26,44 @@ type Hash struct {
 	decoded htpasswd.EncodedPasswd
 }
 
-// Matches reports whether this is the hash of a password. It may take half a second of CPU time.
+// Matches reports whether h is the hash of password. It may take half a second of CPU time.
 func (h Hash) Matches(password string) bool {
 	return len(password) <= MaxLength && h.decoded.MatchesPassword(password)
 }
 
-// schemes are the supported hashes. The library checks little more than their prefixes. The group of a pattern is the
-// cost, which is bounded because any client can make a proxy pay it.
-var schemes = []struct {
-	pattern     *regexp.Regexp
-	decode      htpasswd.PasswdParser
-	cost        string
-	least, most int
+// hashSchemes lists the supported password hashes. It has full patterns, because the library checks little more than
+// the prefix. A pattern's capture group is the cost, which is bounded because any client can make a proxy compute the
+// hash.
+var hashSchemes = []struct {
+	pattern          *regexp.Regexp
+	decode           htpasswd.PasswdParser
+	costName         string
+	minCost, maxCost int
 }{
 	{regexp.MustCompile(`^\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{53}$`), htpasswd.AcceptBcrypt, "bcrypt cost", 4, 12},
 	{pattern: regexp.MustCompile(`^\$(?:apr1|1)\$[^$\s]{0,8}\$[./A-Za-z0-9]{22}$`), decode: htpasswd.AcceptMd5},
 	{pattern: regexp.MustCompile(`^\{SHA}[+/A-Za-z0-9]{27}=$`), decode: htpasswd.AcceptSha},
 	{pattern: regexp.MustCompile(`^\{SSHA}[+/A-Za-z0-9]{27,128}=*$`), decode: htpasswd.AcceptSsha},
-	{shaCrypt(5, 43), htpasswd.AcceptCryptSha, "number of rounds", 1000, 700_000},
-	{shaCrypt(6, 86), htpasswd.AcceptCryptSha, "number of rounds", 1000, 700_000},
+	{shaCryptPattern(5, 43), htpasswd.AcceptCryptSha, "number of rounds", 1000, 700_000},
+	{shaCryptPattern(6, 86), htpasswd.AcceptCryptSha, "number of rounds", 1000, 700_000},
 }
 
-func shaCrypt(id, length int) *regexp.Regexp {
+func shaCryptPattern(id, length int) *regexp.Regexp {
 	return regexp.MustCompile(
 		fmt.Sprintf(`^\$%d\$(?:rounds=([1-9]\d*)\$)?[+./A-Za-z0-9]{1,16}\$[./A-Za-z0-9]{%d}$`, id, length))
 }
 
 // ParseUsers is like ReadUsers, but fails if a line cannot be used.
-func ParseUsers(file []byte) (Users, error) { return strictly(ReadUsers(file)) }
+func ParseUsers(file []byte) (Users, error) { return failIfSkipped(ReadUsers(file)) }
 
-// ReadUsers reads an htpasswd file, and returns an error for each line that it skips. As in Apache and nginx, a comment
-// may follow the hash after a colon, and the first line of a user counts, even if it is skipped.
+// ReadUsers reads an htpasswd file, and returns an error for each line that it skips. As in Apache and nginx, a colon
+// and a comment may follow the hash, and only a user's first line counts, even if that line is skipped.
 func ReadUsers(file []byte) (_ Users, skipped []error, _ error) {
-	if len(file) > maxFile {
-		return nil, nil, fmt.Errorf("it has %d bytes, the limit is %d: remove users", len(file), maxFile)
+	if len(file) > maxFileBytes {
+		return nil, nil, fmt.Errorf("it has %d bytes, the limit is %d: remove users", len(file), maxFileBytes)
 	}
 	out, seen, number := Users{}, map[string]bool{}, 0
-	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decode(file))) {
+	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decodeText(file))) {
 		number++
 		line = strings.TrimFunc(line, isBlank)
 		if line == "" || line[0] == '#' {
@@ -87,15 +88,15 @@ func ReadUsers(file []byte) (_ Users, skipped []error, _ error) {
 	return out, skipped, nil
 }
 
-// decode removes a byte order mark, and converts the UTF-16 that Windows PowerShell writes.
-func decode(file []byte) string {
+// decodeText removes a byte order mark, and converts the UTF-16 that Windows PowerShell writes.
+func decodeText(file []byte) string {
 	if text, _, err := transform.Bytes(encodings.BOMOverride(transform.Nop), file); err == nil {
 		return string(text)
 	}
 	return string(file)
 }
 
-// isBlank includes the byte order mark, which joined files have in their middle.
+// isBlank reports whether r is white space or a byte order mark. Concatenated files have such marks in the middle.
 func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' }
 
 func parseUser(line string) (name string, _ Hash, _ error) {
@@ -115,19 +116,19 @@ func parseUser(line string) (name string, _ Hash, _ error) {
 }
 
 func parseHash(text string) (Hash, error) {
-	for _, s := range schemes {
+	for _, s := range hashSchemes {
 		match := s.pattern.FindStringSubmatch(text)
 		if match == nil {
 			continue
 		}
-		if s.cost != "" && match[1] != "" {
-			if cost, err := strconv.Atoi(match[1]); err != nil || cost < s.least || cost > s.most {
+		if s.costName != "" && match[1] != "" {
+			if cost, err := strconv.Atoi(match[1]); err != nil || cost < s.minCost || cost > s.maxCost {
 				return Hash{}, fmt.Errorf(
 					"has a %s that is not from %d to %d: hash the password again with htpasswd -B",
-					s.cost, s.least, s.most)
+					s.costName, s.minCost, s.maxCost)
 			}
 		}
-		if decoded, err := s.decode(text); err == nil { // the error would quote the hash
+		if decoded, err := s.decode(text); err == nil { // Drop the error, because it would quote the hash.
 			return Hash{text, decoded}, nil
 		}
 	}
@@ -138,11 +139,12 @@ func parseHash(text string) (Hash, error) {
 		"with htpasswd -B, and keep the shell from expanding $")
 }
 
-// Bytes returns the users as a file that depends neither on their order nor on comments.
+// Bytes returns the users as a canonical htpasswd file: sorted by name, and without comments.
 func (u Users) Bytes() []byte {
 	var out bytes.Buffer
 	for _, name := range slices.Sorted(maps.Keys(u)) {
 		out.WriteString(name + ":" + u[name].Text + "\n")
 	}
-	return bytes.TrimSuffix(out.Bytes(), []byte("\n")) // never longer than the original, which may be at the limit
+	// Without the final newline, the result is never longer than the original, which may be at the size limit.
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 }

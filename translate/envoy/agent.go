@@ -14,33 +14,35 @@ import (
 // AgentCluster is the static cluster that leads to the agent, the program beside Envoy. It speaks HTTP/2.
 const AgentCluster = "fleetgate_agent"
 
-// QuestionHeader is the gRPC metadata that holds a Question. A slot cannot carry context extensions, because ext_authz
-// reads them from the route's configuration of the slot itself.
+// QuestionHeader is the gRPC metadata key that holds a Question. Context extensions cannot be used in a filter slot,
+// because ext_authz reads them from the route's configuration of the slot itself.
 const QuestionHeader = "fleetgate-question"
 
-// Question is what the agent is asked about each request. It is not secret.
+// Question describes the auth check that the agent runs for each request. It contains nothing secret.
 type Question struct {
 	Check       string          `json:"check"`                 // the name of one of the agent's checkers
 	Credentials string          `json:"credentials,omitempty"` // the name of a secret in SDS
 	Settings    json.RawMessage `json:"settings,omitempty"`    // the type of the settings depends on Check
-	// Shortcut is the key in resource.ShortcutNamespace that may have a ticket for the answer, "" = none.
+	// Shortcut is the key in resource.ShortcutNamespace under which the Lua fast path may have stored a cache entry (a
+	// ticket) for the answer. It is empty if the check has no fast path.
 	Shortcut string `json:"shortcut,omitempty"`
 }
 
-// AskAgent returns a filter that lets a request pass if the agent allows it. It pauses the request. Without an answer,
-// Envoy answers 503. The agent sees only the named headers, beside the method, the host and the path.
+// AskAgent returns an ext_authz filter that lets a request pass if the agent allows it. The filter pauses the request.
+// If the agent does not answer, Envoy responds with 503. The agent sees only the method, the host, the path and the
+// named headers.
 func AskAgent(q Question, headers ...string) (*authzv3.ExtAuthz, error) {
 	text, err := json.Marshal(q)
 	if err != nil {
 		return nil, fmt.Errorf("envoy: question for the agent: %w", err)
 	}
-	// Envoy would expand a % in the value.
+	// The value is in base64, because Envoy would expand a % in it.
 	question := &corev3.HeaderValue{Key: QuestionHeader, Value: base64.RawURLEncoding.EncodeToString(text)}
 	return &authzv3.ExtAuthz{
 		TransportApiVersion: corev3.ApiVersion_V3,
 		StatusOnError:       &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
-		AllowedHeaders:      anyOf(append([]string{":path"}, headers...)), // an empty list would mean all
-		EncodeRawHeaders:    true,                                         // else Envoy replaces bytes that are no UTF-8
+		AllowedHeaders:      anyOf(append([]string{":path"}, headers...)), // an empty list means all headers
+		EncodeRawHeaders:    true,                                         // or Envoy replaces invalid UTF-8
 		Services: &authzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
 			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{
 				EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: AgentCluster}},

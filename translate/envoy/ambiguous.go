@@ -11,26 +11,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// ambiguousFilter is the name of the HTTP filter that answers 403 to a request with two readings.
+// ambiguousFilter is the name of the HTTP filter that answers 403 to a request that servers could interpret in two
+// ways.
 const ambiguousFilter = "fleetgate.filters.http.ambiguous"
 
-// refuseAmbiguous returns the configuration of ambiguousFilter: a filter that refuses everything, and that requests
-// with one reading skip. That costs a request half as much as conditions inside the filter.
-func refuseAmbiguous() *anypb.Any {
+// ambiguousFilterConfig returns the configuration of ambiguousFilter. The filter denies everything, and unambiguous
+// requests skip it. That costs a request half as much as conditions inside the filter would.
+func ambiguousFilterConfig() *anypb.Any {
 	method := func(name string) *predicate {
 		return requestHeaderMatches(":method",
 			&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: name}})
 	}
 	offers := func(protocols ...string) *predicate {
-		return requestHeaderMatches("upgrade", exactValues(protocols)...)
+		return requestHeaderMatches("upgrade", exactMatchers(protocols)...)
 	}
-	plain := allHold(
-		requestHeaderMatches(":authority", wholeValue(oneform.Host)),
-		oneHolds(method("GET"), allHold(
-			requestHeaderMatches(":method", wholeValue(oneform.Method)),
-			fails(offers(websocket)),
-			oneHolds(method("POST"), fails(offers(Upgrades...))))))
-	pass, _ := execute(nil) // It has no input.
+	plain := andPredicate(
+		requestHeaderMatches(":authority", fullRegexMatcher(oneform.Host)),
+		orPredicate(method("GET"), andPredicate(
+			requestHeaderMatches(":method", fullRegexMatcher(oneform.Method)),
+			notPredicate(offers(websocket)),
+			orPredicate(method("POST"), notPredicate(offers(Upgrades...))))))
+	pass, _ := execute(nil) // This cannot fail without filters.
 	return mustAny(&matchingv3.ExtensionWithMatcher{
 		ExtensionConfig: &corev3.TypedExtensionConfig{Name: "refuse",
 			TypedConfig: mustAny(&httprbacv3.RBAC{Rules: &rbacv3.RBAC{}})},
@@ -40,23 +41,24 @@ func refuseAmbiguous() *anypb.Any {
 	})
 }
 
-// plainConnection leaves only the token Upgrade in Connection. Envoy removes that header from all requests but
-// upgrades. A proxy behind Envoy would remove the other headers that it names, such as those that a login has set.
-var plainConnection = appendChange(&corev3.HeaderValueOption{
+// sanitizeConnection reduces the Connection header to the token Upgrade. Envoy removes that header from all requests
+// except upgrades. A proxy behind Envoy would remove any other header that Connection names, such as a header that
+// authentication has set.
+var sanitizeConnection = appendChange(&corev3.HeaderValueOption{
 	Header:       &corev3.HeaderValue{Key: "connection", Value: "Upgrade"},
 	AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS})
 
-func wholeValue(expr string) *xdsmatcherv3.StringMatcher {
+func fullRegexMatcher(expr string) *xdsmatcherv3.StringMatcher {
 	return &xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_SafeRegex{
 		SafeRegex: &xdsmatcherv3.RegexMatcher{Regex: expr,
 			EngineType: &xdsmatcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &xdsmatcherv3.RegexMatcher_GoogleRE2{}}}}}
 }
 
-func allHold(each ...*predicate) *predicate {
+func andPredicate(each ...*predicate) *predicate {
 	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_AndMatcher{
 		AndMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: each}}}
 }
 
-func fails(p *predicate) *predicate {
+func notPredicate(p *predicate) *predicate {
 	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_NotMatcher{NotMatcher: p}}
 }

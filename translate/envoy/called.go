@@ -10,16 +10,16 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// This file is about the clusters of servers that Envoy calls by itself.
+// This file configures the clusters of servers that Envoy calls by itself, such as authorization servers.
 
-// BalancesByRequest reports whether a patch chooses endpoints by nothing but the headers of a request. A hash of the
-// address needs the client's connection, and so does one that sets a cookie.
+// BalancesByRequest reports whether a patch chooses endpoints only by the headers of a request. A hash of the client's
+// address needs the client's connection, and so does a hash that sets a cookie.
 func BalancesByRequest(patch []byte) bool {
 	var p clusterv3.Cluster
 	if proto.Unmarshal(patch, &p) != nil {
 		return false
 	}
-	http, err := optionsOf(&p)
+	http, err := httpOptionsOf(&p)
 	for _, hash := range http.GetHashPolicy() {
 		readsCookie := hash.GetCookie() != nil && hash.GetCookie().GetTtl() == nil
 		if hash.GetHeader() == nil && hash.GetQueryParameter() == nil && !readsCookie {
@@ -29,8 +29,8 @@ func BalancesByRequest(patch []byte) bool {
 	return err == nil
 }
 
-// AskAgain is the retry policy of an authorization server. A question changes nothing, whatever the client's method is,
-// so one that got no answer is repeated, on another endpoint if possible. An answer is final, even an error.
+// AskAgain is the retry policy for an authorization server. An auth check has no side effects, whatever the client's
+// method is. So an unanswered check is retried, on another endpoint if possible. Any answer is final, even an error.
 var AskAgain = &routev3.RetryPolicy{
 	RetryOn:                       "reset,connect-failure,refused-stream",
 	NumRetries:                    wrapperspb.UInt32(2),
@@ -38,10 +38,10 @@ var AskAgain = &routev3.RetryPolicy{
 	HostSelectionRetryMaxAttempts: hostAttempts,
 }
 
-// dropHopHeaders removes the headers that a response's Connection names (RFC 9110, section 7.6.1), which ext_authz
-// would copy. It has ext_authz remove them from the request too: the backend expects the server's value there, and
-// must not get the client's instead.
-const dropHopHeaders = `  for name in (headers:get("connection") or ""):lower():gmatch("[^,%s]+") do
+// luaDropHopHeaders removes the headers that a response's Connection header names (RFC 9110, section 7.6.1), because
+// ext_authz would copy them. It also makes ext_authz remove them from the request: the backend expects the server's
+// value in these headers, and must not get the client's value instead.
+const luaDropHopHeaders = `  for name in (headers:get("connection") or ""):lower():gmatch("[^,%s]+") do
     if name:match("^%w") and name ~= "connection" and name ~= "keep-alive" and name ~= "content-length"
         and name ~= "transfer-encoding" and headers:get(name) then
       headers:remove(name)
@@ -50,9 +50,9 @@ const dropHopHeaders = `  for name in (headers:get("connection") or ""):lower():
   end
 `
 
-// joinLines gives each header of a consent one line (RFC 9110, section 5.3), because ext_authz copies only the last.
-// Set-Cookie cannot be joined, and the client gets all its lines anyway.
-const joinLines = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
+// luaJoinLines joins the lines of each header in a 2xx response (RFC 9110, section 5.3), because ext_authz copies only
+// the last line. Set-Cookie cannot be joined, and the client gets all its lines anyway.
+const luaJoinLines = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
   local lines = {}
   for name, value in pairs(headers) do
     lines[name] = lines[name] or {}
@@ -65,12 +65,13 @@ const joinLines = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
   end
 `
 
-// WithoutHopHeaders is a patch for the cluster of an authorization server that speaks HTTP. WithJoinedLines replaces
-// it, and also applies joinLines.
-var WithoutHopHeaders, WithJoinedLines = onAnswers(dropHopHeaders), onAnswers(dropHopHeaders + joinLines)
+// WithoutHopHeaders is a patch for the cluster of an HTTP authorization server. It drops hop-by-hop headers from
+// responses. WithJoinedLines does the same, and also joins the lines of repeated headers.
+var WithoutHopHeaders, WithJoinedLines = luaResponsePatch(luaDropHopHeaders),
+	luaResponsePatch(luaDropHopHeaders + luaJoinLines)
 
-// onAnswers returns a patch that runs statements of Lua on the headers of each response.
-func onAnswers(statements string) []byte {
+// luaResponsePatch returns a cluster patch that runs Lua statements on the headers of each response.
+func luaResponsePatch(statements string) []byte {
 	source := "function envoy_on_response(response)\n  local headers = response:headers()\n" + statements + "end\n"
 	script := &hcmv3.HttpFilter{Name: "envoy.filters.http.lua", ConfigType: &hcmv3.HttpFilter_TypedConfig{
 		TypedConfig: mustAny(&luav3.Lua{DefaultSourceCode: inline([]byte(source))})}}

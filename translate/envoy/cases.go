@@ -9,21 +9,23 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// Case says which filters a slot runs for some requests. Without a condition, it is for all requests.
+// Case says which filters a slot runs for the requests that meet a condition. A Case without a condition applies to all
+// requests.
 type Case struct {
-	Filters   []proto.Message // none = the slot does nothing
+	Filters   []proto.Message // if empty, the slot does nothing
 	condition *xdsmatcherv3.Matcher_MatcherList_Predicate
 }
 
 // IfGRPC skips a slot for gRPC and gRPC-Web.
 func IfGRPC() Case {
 	return Case{condition: requestHeaderMatches("content-type",
-		&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: grpcTypes}})}
+		&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: grpcContentTypePrefix}})}
 }
 
-// IfUpgrade skips a slot for upgrades. The connection manager has removed the header from all other requests.
+// IfUpgrade skips a slot for HTTP upgrades. The connection manager has removed the Upgrade header from all other
+// requests.
 func IfUpgrade() Case {
-	return Case{condition: requestHeaderMatches("upgrade", exactValues(append([]string{websocket}, Upgrades...))...)}
+	return Case{condition: requestHeaderMatches("upgrade", exactMatchers(append([]string{websocket}, Upgrades...))...)}
 }
 
 // IfAccepts runs filters for requests whose Accept-Encoding names an encoding.
@@ -32,7 +34,8 @@ func IfAccepts(encoding string, filters ...proto.Message) Case {
 		IgnoreCase: true, MatchPattern: &xdsmatcherv3.StringMatcher_Contains{Contains: encoding}})}
 }
 
-// InSlotByCase is like InSlot, and runs the filters of the first case that applies. At least one must have a condition.
+// InSlotByCase is like InSlot, but runs the filters of the first case that applies. At least one case must have a
+// condition.
 func InSlotByCase(cases ...Case) (*anypb.Any, error) {
 	list := &xdsmatcherv3.Matcher_MatcherList{}
 	matcher := &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: list}}
@@ -50,7 +53,7 @@ func InSlotByCase(cases ...Case) (*anypb.Any, error) {
 	return Any(&compositev3.CompositePerRoute{Matcher: matcher})
 }
 
-// OnStatus is an action for responses with one of some statuses.
+// OnStatus is an action for responses whose status is one of Codes.
 type OnStatus struct {
 	Codes  []string
 	Action proto.Message
@@ -65,7 +68,7 @@ func ByStatus(all []OnStatus) (*xdsmatcherv3.Matcher, error) {
 			return nil, err
 		}
 		list.Matchers = append(list.Matchers, &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
-			Predicate: inputMatches(&matcherv3.HttpResponseStatusCodeMatchInput{}, exactValues(s.Codes)),
+			Predicate: inputMatches(&matcherv3.HttpResponseStatusCodeMatchInput{}, exactMatchers(s.Codes)),
 			OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
 				Action: &xdscorev3.TypedExtensionConfig{Name: "status", TypedConfig: action}}},
 		})
@@ -73,7 +76,7 @@ func ByStatus(all []OnStatus) (*xdsmatcherv3.Matcher, error) {
 	return &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: list}}, nil
 }
 
-func exactValues(values []string) (out []*xdsmatcherv3.StringMatcher) {
+func exactMatchers(values []string) (out []*xdsmatcherv3.StringMatcher) {
 	for _, v := range values {
 		out = append(out, &xdsmatcherv3.StringMatcher{IgnoreCase: true,
 			MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: v}})
@@ -86,7 +89,7 @@ func requestHeaderMatches(name string,
 	return inputMatches(&matcherv3.HttpRequestHeaderMatchInput{HeaderName: name}, values)
 }
 
-// inputMatches holds if an input matches any of the values.
+// inputMatches returns a predicate that is true if an input matches any of the values.
 func inputMatches(input proto.Message,
 	values []*xdsmatcherv3.StringMatcher) *xdsmatcherv3.Matcher_MatcherList_Predicate {
 	var all []*xdsmatcherv3.Matcher_MatcherList_Predicate
@@ -98,11 +101,11 @@ func inputMatches(input proto.Message,
 		all = append(all, &xdsmatcherv3.Matcher_MatcherList_Predicate{
 			MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{SinglePredicate: single}})
 	}
-	return oneHolds(all...)
+	return orPredicate(all...)
 }
 
-func oneHolds(each ...*predicate) *predicate {
-	if len(each) == 1 { // Envoy rejects an alternative with only one member.
+func orPredicate(each ...*predicate) *predicate {
+	if len(each) == 1 { // Envoy rejects an OR with only one operand.
 		return each[0]
 	}
 	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{

@@ -8,12 +8,13 @@ import (
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 )
 
-// checkPart selects the transport socket of health checks. No backend has this name, which lacks a slash.
-const checkPart = "health-check"
+// healthCheckSocketName selects the transport socket for health checks. It has no slash, so it differs from the name of
+// every backend.
+const healthCheckSocketName = "health-check"
 
-// CheckOverTLS makes the health check of a tuned stream cluster use TLS, although its streams are passed on as they
-// are. Like the kubelet, it does not verify the certificate: a check sends nothing secret, and clients verify for
-// themselves. proxy is the patch of a ProxySocket, nil = none. A check that only connects stays as it is.
+// CheckOverTLS makes the health check of an L4 cluster use TLS, although the cluster passes connections through
+// unchanged. Call it after Tune. Like the kubelet, the check does not verify the certificate: it sends nothing secret,
+// and clients verify for themselves. proxy is the patch of a ProxySocket, or nil. A TCP health check stays unchanged.
 func CheckOverTLS(c *clusterv3.Cluster, proxy []byte) error {
 	if len(c.HealthChecks) == 0 || c.HealthChecks[0].GetTcpHealthCheck() != nil {
 		return nil
@@ -30,8 +31,9 @@ func CheckOverTLS(c *clusterv3.Cluster, proxy []byte) error {
 	if err != nil {
 		return err
 	}
-	check.TransportSocketMatchCriteria = partOf(checkPart)
+	check.TransportSocketMatchCriteria = partOf(healthCheckSocketName)
 	c.TransportSocketMatches = append(c.TransportSocketMatches, &clusterv3.Cluster_TransportSocketMatch{
-		Name: checkPart, Match: partOf(checkPart), TransportSocket: transportSocket(tlsSocket, tls)})
-	return StreamProxy(c, checkPart, proxy)
+		Name: healthCheckSocketName, Match: partOf(healthCheckSocketName),
+		TransportSocket: transportSocket(tlsSocket, tls)})
+	return StreamProxy(c, healthCheckSocketName, proxy)
 }

@@ -9,13 +9,13 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 )
 
-// ResponseHeaders returns the headers that CORSFilter would add to a response. They are for routes that answer by
-// themselves, which that filter skips. Each is empty, and so left out, unless the origin of the request is allowed.
+// ResponseHeaders returns the headers that CORSFilter would add to a response. They are for redirects and direct
+// responses, which that filter skips. Unless the request's origin is allowed, each header is empty, and Envoy omits it.
 func (c CrossOrigin) ResponseHeaders() (out []*corev3.HeaderValueOption) {
 	const sent = "request.headers['origin']"
 	var tests []string
 	for _, o := range c.Origins {
-		tests = append(tests, originTest(sent, normalOrigin(o)))
+		tests = append(tests, originCondition(sent, normalOrigin(o)))
 	}
 	for some := range slices.Chunk(tests, 16) { // Envoy limits the length of a header's value.
 		out = append(out, c.responseHeadersIf(sent, some)...)
@@ -35,26 +35,28 @@ func (c CrossOrigin) responseHeadersIf(sent string, tests []string) (out []*core
 		add("access-control-allow-credentials", "'true'")
 	}
 	if exposed := c.exposed(); len(exposed) > 0 {
-		add("access-control-expose-headers", celText(strings.Join(exposed, ",")))
+		add("access-control-expose-headers", celString(strings.Join(exposed, ",")))
 	}
 	return out
 }
 
-// originTest is the equivalent of the function origin in CEL, where Envoy admits only small regular expressions.
-func originTest(sent, allowed string) string {
+// originCondition returns a CEL condition that matches the same origins as the function origin. It avoids that
+// function's regular expression, because Envoy allows only small ones in CEL.
+func originCondition(sent, allowed string) string {
 	before, after, wild := strings.Cut(allowed, "*")
 	switch {
 	case !wild:
-		return sent + " == " + celText(allowed)
+		return sent + " == " + celString(allowed)
 	case allowed == "*":
 		return "true"
 	}
-	test := fmt.Sprintf("%[1]s.startsWith(%[2]s) && %[1]s.endsWith(%[3]s)", sent, celText(before), celText(after))
-	if after == "" { // the wildcard stands for no port
+	test := fmt.Sprintf("%[1]s.startsWith(%[2]s) && %[1]s.endsWith(%[3]s)", sent, celString(before), celString(after))
+	if after == "" { // The wildcard must not match a port.
 		test += " && !" + sent + ".matches(':[0-9]')"
 	}
 	return test
 }
 
-// celText returns a literal of CEL, without the percent signs that would end Envoy's format.
-func celText(text string) string { return strings.ReplaceAll(strconv.Quote(text), "%", `\x25`) }
+// celString returns a CEL string literal. It escapes percent signs, which would end the command in Envoy's format
+// string.
+func celString(text string) string { return strings.ReplaceAll(strconv.Quote(text), "%", `\x25`) }

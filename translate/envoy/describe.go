@@ -10,25 +10,29 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Applications that ran behind nginx read the client's address, and the URL that it asked for, from certain headers.
-// Those that arrive are removed before anything reads the request. HeadersFilter sets them later, because Envoy knows
-// the client's address and the scheme only then.
+// Applications that used to run behind nginx read the client's address and the requested URL from certain headers.
+// Envoy removes incoming headers with these names before anything reads the request. HeadersFilter sets them later,
+// because only then does Envoy know the client's address and the scheme.
 
-// describingHeaders matches the headers of Edge.SetForwarded that not even a trusted proxy may set.
-const describingHeaders = "x[-_](real[-_]ip|scheme|forwarded[-_]scheme|original[-_]forwarded[-_](for|host))"
+// gatewayOnlyHeaders matches the headers of Edge.SetForwarded that not even a trusted proxy may set.
+const gatewayOnlyHeaders = "x[-_](real[-_]ip|scheme|forwarded[-_]scheme|original[-_]forwarded[-_](for|host))"
 
-// misspelledHeaders matches the X-Forwarded headers with an underscore in their prefix, which Envoy does not read.
-const misspelledHeaders = "x_forwarded[-_].+|x-forwarded_.+"
+// underscoreForwardedHeaders matches the X-Forwarded headers with an underscore in their prefix. Envoy does not read
+// these spellings.
+const underscoreForwardedHeaders = "x_forwarded[-_].+|x-forwarded_.+"
 
-// besidesAddress matches the other originHeaders, except for X-Forwarded-For. RE2 has no negation.
-const besidesAddress = "x-forwarded-([!-eg-~][!-~]*|f([!-np-~][!-~]*)?|fo([!-qs-~][!-~]*)?|for[!-~]+)|" +
+// originHeadersExceptXFF matches the remaining originHeaders, except X-Forwarded-For. The pattern is long because RE2
+// has no negation.
+const originHeadersExceptXFF = "x-forwarded-([!-eg-~][!-~]*|f([!-np-~][!-~]*)?|fo([!-qs-~][!-~]*)?|for[!-~]+)|" +
 	"x[-_]real[-_]ip|forwarded"
 
-// description has the headers that HeadersFilter adds. It keeps a host and a port that a trusted proxy has sent.
-var description = []*corev3.HeaderValue{
+// forwardedHeaderValues lists the headers that HeadersFilter adds. The filter keeps a host and a port that a trusted
+// proxy has sent.
+var forwardedHeaderValues = []*corev3.HeaderValue{
 	{Key: "x-real-ip", Value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"},
 	{Key: "x-forwarded-host", Value: "%REQ(:authority)%"},
-	{Key: "x-forwarded-port", Value: "%DOWNSTREAM_LOCAL_PORT%"}, // With the PROXY protocol, it is from its header.
+	// With the PROXY protocol, the port comes from the PROXY header.
+	{Key: "x-forwarded-port", Value: "%DOWNSTREAM_LOCAL_PORT%"},
 	{Key: "x-forwarded-scheme", Value: "%REQ(x-forwarded-proto)%"},
 	{Key: "x-scheme", Value: "%REQ(x-forwarded-proto)%"},
 }
@@ -41,25 +45,26 @@ func removeMatching(names string) *mutationv3.HeaderMutation {
 		RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: regexMatch(names)}}}
 }
 
-// addIfAbsent adds no header whose value is empty.
+// addIfAbsent returns a mutation that adds a header unless the request has it. Envoy does not add an empty value.
 func addIfAbsent(h *corev3.HeaderValue) *mutationv3.HeaderMutation {
 	return appendChange(&corev3.HeaderValueOption{Header: h, AppendAction: corev3.HeaderValueOption_ADD_IF_ABSENT})
 }
 
-// screenOrigin returns the early mutations for OnlyAddress and SetForwarded. They follow the removal of what clients
-// claim, so only the headers of trusted proxies are copied. Each expression has its own, because Envoy limits its size.
+// screenOrigin returns the early header mutations for OnlyAddress and SetForwarded. They run after the origin headers
+// of untrusted clients are removed, so they copy only the headers of trusted proxies. Each regular expression has its
+// own mutation, because Envoy limits the size of an expression.
 func (e Edge) screenOrigin() (out []*mutationv3.HeaderMutation) {
 	if e.trustsPeer() && (e.OnlyAddress || e.SetForwarded) {
-		out = append(out, removeMatching(misspelledHeaders))
+		out = append(out, removeMatching(underscoreForwardedHeaders))
 	}
 	if e.trustsPeer() && e.OnlyAddress {
-		out = append(out, removeMatching(besidesAddress))
-		if !e.KeepRequestID { // Envoy keeps that of a proxy from TrustedRanges.
+		out = append(out, removeMatching(originHeadersExceptXFF))
+		if !e.KeepRequestID { // Envoy would keep the request ID from a proxy in TrustedRanges.
 			out = append(out, removeMatching("x-request-id"))
 		}
 	}
 	if e.SetForwarded {
-		out = append(out, removeMatching(describingHeaders))
+		out = append(out, removeMatching(gatewayOnlyHeaders))
 	}
 	if e.SetForwarded && e.trustsPeer() {
 		out = append(out,
@@ -69,18 +74,19 @@ func (e Edge) screenOrigin() (out []*mutationv3.HeaderMutation) {
 	return out
 }
 
-// describeRequests applies the rest of SetForwarded, and KeepRequestID, to a connection manager.
+// describeRequests applies KeepRequestID to a connection manager, and the part of SetForwarded that screenOrigin does
+// not cover.
 func (e Edge) describeRequests(m *hcmv3.HttpConnectionManager) {
 	if e.SetForwarded {
 		config := headersFilter()
-		for _, h := range description {
+		for _, h := range forwardedHeaderValues {
 			config.Mutations.RequestMutations = append(config.Mutations.RequestMutations, addIfAbsent(h))
 		}
 		at := slices.IndexFunc(m.HttpFilters, func(f *hcmv3.HttpFilter) bool { return f.Name == HeadersFilter })
 		m.HttpFilters[at].ConfigType = &hcmv3.HttpFilter_TypedConfig{TypedConfig: mustAny(config)}
 	}
 	if e.KeepRequestID {
-		// By default, Envoy writes its decision to trace into the ID, and reads it from there.
+		// By default, Envoy writes its sampling decision into the request ID, and reads it from there.
 		m.PreserveExternalRequestId = true
 		m.RequestIdExtension = &hcmv3.RequestIDExtension{TypedConfig: mustAny(&uuidv3.UuidRequestIdConfig{
 			PackTraceReason: wrapperspb.Bool(false), UseRequestIdForTraceSampling: wrapperspb.Bool(false)})}

@@ -11,13 +11,14 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 )
 
-// DirectoryListener returns a marshalled internal Listener, which has no socket, and answers by the RouteConfiguration
-// of its own name. The listener that received a request logs it.
+// DirectoryListener returns a marshalled internal Listener, which has no socket. It answers requests from the
+// RouteConfiguration with the same name. It has no access log, because the listener that received the request logs it.
 func DirectoryListener(name string) ([]byte, error) {
 	chain, err := HTTPChain("http", &hcmv3.HttpConnectionManager{
 		StatPrefix:     "directory",
 		RouteSpecifier: &hcmv3.HttpConnectionManager_Rds{Rds: &hcmv3.Rds{ConfigSource: ads(), RouteConfigName: name}},
-		UpgradeConfigs: []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: websocket}}, // or it answers 403
+		// Without this, Envoy answers 403 to a WebSocket request.
+		UpgradeConfigs: []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: websocket}},
 		HttpFilters: []*hcmv3.HttpFilter{{Name: "envoy.filters.http.router",
 			ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: mustAny(&routerv3.Router{})}}},
 	})
@@ -41,7 +42,7 @@ func DirectoryCluster(name string) ([]byte, error) {
 }
 
 // DirectoryRoute returns a marshalled Route that sends all requests to a DirectoryCluster. It matches only in an Envoy
-// whose runtime has the value 100 for key.
+// whose runtime sets key to 100.
 func DirectoryRoute(name, key string) ([]byte, error) {
 	match := PrefixPath("/")
 	match.RuntimeFraction = &corev3.RuntimeFractionalPercent{RuntimeKey: key, DefaultValue: &typev3.FractionalPercent{}}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-func removals(names []string) *headermutationv3.Mutations {
+func removalMutations(names []string) *headermutationv3.Mutations {
 	out := &headermutationv3.Mutations{}
 	for _, name := range names {
 		out.RequestMutations = append(out.RequestMutations,
@@ -19,17 +19,18 @@ func removals(names []string) *headermutationv3.Mutations {
 	return out
 }
 
-// RemoveInRoute adds the removal of request headers to a route's configuration of HeadersFilter, which may be nil. That
-// filter precedes the AccessPolicies, so headers that these set are kept. If the listener has checks,
-// assembly moves the removal behind them.
+// RemoveInRoute adds the removal of request headers to a route's configuration of HeadersFilter. config may be nil.
+// HeadersFilter runs before the AccessPolicies, so the headers that the policies set are kept. If the listener has auth
+// checks, assembly moves the removal after these checks.
 func RemoveInRoute(config *anypb.Any, names []string) *anypb.Any {
-	out := mustAny(&headermutationv3.HeaderMutationPerRoute{Mutations: removals(names)})
-	out.Value = slices.Concat(config.GetValue(), out.Value) // concatenated messages are merged
+	out := mustAny(&headermutationv3.HeaderMutationPerRoute{Mutations: removalMutations(names)})
+	out.Value = slices.Concat(config.GetValue(), out.Value) // Protobuf merges concatenated messages.
 	return out
 }
 
-// SpareHeaders undoes RemoveInRoute for the headers that the filters of a listener name. It is for listeners with
-// filters of their own, whose checks run before HeadersFilter, while records do not say which headers these set.
+// SpareHeaders undoes RemoveInRoute for the headers whose names appear in a listener's filters. It is for listeners
+// with filters of their own: their auth checks run before HeadersFilter, and the records do not say which headers the
+// checks set.
 func SpareHeaders(r *routev3.Route, listener Filters) {
 	var config headermutationv3.HeaderMutationPerRoute
 	if r.TypedPerFilterConfig[HeadersFilter].UnmarshalTo(&config) != nil || config.GetMutations() == nil {
@@ -49,5 +50,5 @@ func SpareHeaders(r *routev3.Route, listener Filters) {
 
 // RemoveInSlot returns the configuration of a slot that removes request headers.
 func RemoveInSlot(names []string) (*anypb.Any, error) {
-	return InSlot(&headermutationv3.HeaderMutation{Mutations: removals(names)})
+	return InSlot(&headermutationv3.HeaderMutation{Mutations: removalMutations(names)})
 }

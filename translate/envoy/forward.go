@@ -15,21 +15,21 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// ForwardAuth configures a server that decides about each request, as for nginx's auth_request. Envoy reaches it
-// through resource.Asker.
+// ForwardAuth configures an authorization server that decides about each request, like nginx's auth_request. Envoy
+// reaches the server through the forward-auth listener (resource.Asker).
 type ForwardAuth struct {
 	Cluster string
-	Host    string // "" = the client's
+	Host    string // Host header for the server; empty means the client's Host
 	Path    string
 	Sent    []string // request headers that the server gets
 	Copied  []string // the server's response headers that the backend gets
-	SignIn  string   // what precedes the escaped URL of a request in a redirect, "" = 401 stays 401
-	// NotesCookies leaves a sign for SpareLogins if the server sends a cookie.
+	SignIn  string   // prefix of the redirect on 401, before the escaped request URL; empty for no redirect
+	// NotesCookies records in dynamic metadata whether the server sends a cookie. SpareLogins reads that.
 	NotesCookies bool
 }
 
-// originalRequest are the headers that describe the request, under the names that nginx and Traefik use.
-var originalRequest = []*corev3.HeaderValue{
+// originalRequestHeaders describe the client's request, under the header names that nginx and Traefik use.
+var originalRequestHeaders = []*corev3.HeaderValue{
 	{Key: "x-original-url", Value: "%REQ(x-forwarded-proto)%://%REQ(:authority)%%REQ(:path)%"},
 	{Key: "x-original-method", Value: "%REQ(:method)%"},
 	{Key: "x-forwarded-method", Value: "%REQ(:method)%"},
@@ -38,7 +38,7 @@ var originalRequest = []*corev3.HeaderValue{
 	{Key: "x-real-ip", Value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"},
 }
 
-// Filters returns the filters of a slot. The last one pauses the request.
+// Filters returns the filters for one slot. The last filter pauses the request.
 func (f ForwardAuth) Filters() (out []proto.Message) {
 	literal := func(name, value string) *corev3.HeaderValue {
 		return &corev3.HeaderValue{Key: name, Value: strings.ReplaceAll(cmp.Or(value, "-"), "%", "%%")}
@@ -49,7 +49,7 @@ func (f ForwardAuth) Filters() (out []proto.Message) {
 		PathOverride: f.Path,
 		AuthorizationRequest: &authzv3.AuthorizationRequest{HeadersToAdd: append([]*corev3.HeaderValue{
 			literal(resource.AskerCluster, f.Cluster), literal(resource.AskerHost, f.Host),
-			literal(resource.AskerSignIn, f.SignIn)}, originalRequest...)},
+			literal(resource.AskerSignIn, f.SignIn)}, originalRequestHeaders...)},
 		AuthorizationResponse: &authzv3.AuthorizationResponse{AllowedClientHeadersOnSuccess: anyOf([]string{"set-cookie"})},
 	}
 	if f.NotesCookies {
@@ -57,7 +57,7 @@ func (f ForwardAuth) Filters() (out []proto.Message) {
 	}
 	forged := &headermutationv3.Mutations{}
 	for _, name := range f.Copied {
-		if name != "authorization" && name != "cookie" { // the server needs the client's
+		if name != "authorization" && name != "cookie" { // The server needs the client's values of these two headers.
 			forged.RequestMutations = append(forged.RequestMutations,
 				&mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: name}})
 		}

@@ -16,32 +16,34 @@ import (
 )
 
 // GlobalFilter is the name of the HTTP filter that runs global policies, and of the Extension that configures it
-// (ECDS). Unlike a slot, it can change without any RouteConfiguration, and goes on after a filter that pauses.
+// (ECDS). Unlike a filter slot, it can change without a change to any RouteConfiguration, and it continues after a
+// filter that pauses the request.
 const GlobalFilter = resource.GlobalExtension
 
-var noChain = mustAny(&chainv3.FilterChainConfig{})
+var emptyFilterChain = mustAny(&chainv3.FilterChainConfig{})
 
 // RunGlobalFilter makes GlobalFilter the first filter of a connection manager. Its Extension has no default and no
 // timeout, so a new listener waits for it. If Envoy rejects the first version, all requests get 500.
 //
-// byRoutes makes the RouteConfiguration configure the filter instead. A manager that is an Extension itself needs that:
-// it outlives its filter chain by a moment, and Envoy 1.40 crashes if a filter that it has fetched changes just then.
+// If byRoutes is set, the RouteConfiguration configures the filter instead. That is necessary for a manager that is
+// itself an Extension: the manager outlives its filter chain by a moment, and Envoy 1.40 crashes if a filter that the
+// manager has fetched changes in that moment.
 func RunGlobalFilter(m *hcmv3.HttpConnectionManager, byRoutes bool) {
 	f := &hcmv3.HttpFilter{Name: GlobalFilter, Disabled: byRoutes,
-		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: noChain}}
+		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: emptyFilterChain}}
 	if !byRoutes {
-		source := &corev3.ExtensionConfigSource{ConfigSource: ads(), TypeUrls: []string{noChain.TypeUrl}}
+		source := &corev3.ExtensionConfigSource{ConfigSource: ads(), TypeUrls: []string{emptyFilterChain.TypeUrl}}
 		source.ConfigSource.InitialFetchTimeout = durationpb.New(0)
 		f.ConfigType = &hcmv3.HttpFilter_ConfigDiscovery{ConfigDiscovery: source}
 	}
 	m.HttpFilters = slices.Insert(m.HttpFilters, 0, f)
 }
 
-// GlobalConfigs makes GlobalFilter run some filters, each a marshalled Any. It returns the marshalled Extension, and
-// the bytes to append to a RouteConfiguration for the same effect.
+// GlobalConfigs makes GlobalFilter run the given filters, each a marshalled Any. It returns the marshalled Extension,
+// and the bytes to append to a RouteConfiguration for the same effect.
 func GlobalConfigs(filters [][]byte) (extension, ofRoutes []byte, err error) {
 	if len(filters) == 0 { // Envoy rejects an empty chain.
-		return mustMarshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: noChain}), nil, nil
+		return mustMarshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: emptyFilterChain}), nil, nil
 	}
 	chain := &chainv3.FilterChain{}
 	for i, b := range filters {

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// TLS restricts the handshakes of clients. Empty fields have their defaults.
+// TLS restricts the TLS handshakes of clients. An empty field means the default.
 type TLS struct {
 	MinVersion, MaxVersion string // such as "1.3"
 	CipherSuites, Curves   []string
@@ -38,7 +38,7 @@ func (t *TLS) restrict(p *tlsv3.TlsParameters) {
 	p.TlsMaximumProtocolVersion, p.CipherSuites = tlsVersions[t.MaxVersion], t.CipherSuites
 }
 
-// ConfigureTLS applies the settings of the edge to a chain, if that terminates TLS over TCP.
+// ConfigureTLS applies the TLS settings of e to a filter chain, if the chain terminates TLS over TCP.
 func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 	if e.TLS == nil && e.ForwardCertificate == nil {
 		return nil
@@ -59,17 +59,19 @@ func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 	return err
 }
 
-// ForwardCertificate passes the validated certificates of clients on, in the header X-Forwarded-Client-Cert.
+// ForwardCertificate passes validated client certificates to backends in the X-Forwarded-Client-Cert header.
 type ForwardCertificate struct {
-	Details []string // what is sent besides the hash: Subject, URI, DNS, Cert, Chain
+	Details []string // the fields to send besides the hash: Subject, URI, DNS, Cert, Chain
 }
 
-// certificateHeader matches that header. Envoy removes a client's own, but not its spellings with underscores.
+// certificateHeader matches X-Forwarded-Client-Cert. Envoy removes that header from client requests, but not its
+// spellings with underscores.
 const certificateHeader = "x[-_]forwarded[-_]client[-_]cert"
 
-// Configure makes a connection manager write the header. Envoy would write it for any certificate that a client
-// presents, so a matcher asks whether that passed validation. It does so on all ports: whether untrusted certificates
-// are admitted is part of a secret (TrustSecret), which changes before the chains do.
+// Configure makes a connection manager write X-Forwarded-Client-Cert. Envoy would write the header for any certificate
+// that a client presents, so a matcher checks that the certificate passed validation. All ports get the matcher,
+// because a secret (TrustSecret) decides whether untrusted certificates are accepted, and that secret changes before
+// the filter chains do.
 func (f *ForwardCertificate) Configure(m *hcmv3.HttpConnectionManager) error {
 	if f == nil {
 		return nil
@@ -92,7 +94,7 @@ func (f *ForwardCertificate) Configure(m *hcmv3.HttpConnectionManager) error {
 }
 
 func certificateIsValid() *xdsmatcherv3.Matcher_MatcherList_Predicate {
-	// connection.peer_certificate_valid: this matcher takes no expression as text.
+	// Build connection.peer_certificate_valid as a syntax tree, because this matcher accepts no expression as text.
 	connection := &celexpr.Expr{Id: 1,
 		ExprKind: &celexpr.Expr_IdentExpr{IdentExpr: &celexpr.Expr_Ident{Name: "connection"}}}
 	parsed := &celexpr.ParsedExpr{Expr: &celexpr.Expr{Id: 2, ExprKind: &celexpr.Expr_SelectExpr{

@@ -9,17 +9,19 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// PartOfAction marshals the fields that a policy sets. Marshal would reject them, because they name no cluster.
+// PartOfAction marshals the RouteAction fields that a policy sets. Marshal would reject them, because they name no
+// cluster.
 func PartOfAction(policy *routev3.RouteAction) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(policy)
 	if err != nil {
-		panic(err) // only for invalid UTF-8, which no decoded object has
+		panic(err) // This fails only for invalid UTF-8, which no decoded object contains.
 	}
 	return b
 }
 
-// Inherit gives an action those fields of a policy that it does not set itself. Both share them afterwards. An
-// inherited idle timeout starts to count after the action's own timeouts if it would cut these short.
+// Inherit gives an action the fields of a policy that the action does not set itself. The action and the policy then
+// share these values. If an inherited idle timeout would cut the action's own timeouts short, Inherit adds the longest
+// of these timeouts to it.
 func Inherit(a, policy *routev3.RouteAction) {
 	own := a.ProtoReflect()
 	inheritsIdle := a.IdleTimeout == nil
@@ -35,23 +37,24 @@ func Inherit(a, policy *routev3.RouteAction) {
 	}
 }
 
-// grpcTypes is the beginning of all content types of gRPC and gRPC-Web.
-const grpcTypes = "application/grpc"
+// grpcContentTypePrefix is the prefix of all content types of gRPC and gRPC-Web.
+const grpcContentTypePrefix = "application/grpc"
 
-// MatchGRPCWeb makes a match for gRPC take gRPC-Web too, and leaves other matches alone. Envoy chooses the route before
-// a filter translates the request.
+// MatchGRPCWeb makes a gRPC match accept gRPC-Web too, and leaves other matches unchanged. This is necessary because
+// Envoy chooses the route before a filter translates the request.
 func MatchGRPCWeb(m *routev3.RouteMatch) {
 	if m.GetGrpc() != nil {
 		m.Grpc, m.Headers = nil, append(m.Headers, header("content-type",
-			&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: grpcTypes}}))
+			&matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: grpcContentTypePrefix}}))
 	}
 }
 
-// UsualResponseSize is the size in bytes above which Envoy rejects a RouteConfiguration for the body of a direct
-// response, unless it has AllowLargeResponses.
+// UsualResponseSize is Envoy's default limit, in bytes, for the body of a direct response. Envoy rejects a
+// RouteConfiguration with a larger body, unless AllowLargeResponses was applied to it.
 const UsualResponseSize = 4096
 
-// AllowLargeResponses appends to a marshalled RouteConfiguration a limit for direct responses that no record reaches.
+// AllowLargeResponses raises the size limit for direct responses in a marshalled RouteConfiguration. No record can
+// reach the new limit.
 func AllowLargeResponses(head []byte) []byte {
 	const configMaxResponse, wrappedValue = 11, 1
 	return appendBytes(head, configMaxResponse,

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// outcomesPerMatch is how many combinations of backend and status a match may have on average.
+// outcomesPerMatch is the average number of combinations of backend and status that a route match may have.
 const outcomesPerMatch = 4
 
 // RouteMetrics returns an access logger that counts and times the requests of up to limit Envoy routes. Package

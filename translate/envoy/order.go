@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// The slots of the fields of a TrafficPolicy. Each has its own, so that a route can replace what its host says about
-// one field, and keep the others.
+// These are the filter slots for the fields of a TrafficPolicy. Each field has its own slot, so that a route can
+// override one field of its virtual host and inherit the remaining fields.
 const (
 	CompressionSlot = "fleetgate.filters.http.compression"
 	ErrorPagesSlot  = "fleetgate.filters.http.error_pages"
@@ -20,48 +20,49 @@ const (
 	BodySlot        = "fleetgate.filters.http.body"
 )
 
-// SlotsBeforeCORS is the number of listener slots that CORS preflights pass.
+// SlotsBeforeCORS is the number of listener slots before the CORS filter. CORS preflights pass through only these
+// slots.
 const SlotsBeforeCORS = 6
 
 // httpFilter is a filter of every connection manager.
 type httpFilter struct {
 	name     string
 	config   *anypb.Any
-	disabled bool // until a route or its host configures it
-	ofRoutes bool // a route may enable or configure it: see ForRerouting
+	disabled bool // the filter is off until a route or its virtual host configures it
+	ofRoutes bool // a route may enable or configure the filter: see ForRerouting
 }
 
-// filterOrder lists the HTTP filters in the order in which requests pass them. A change of it drains every HTTP
+// filterOrder lists the HTTP filters in the order in which requests pass them. Changing the list drains every HTTP
 // listener, and each entry takes memory once for each tenant's listener.
 //
 // Envoy ignores the configuration of a filter that a connection manager lacks, and draining connections keep the
-// manager of an earlier release. So whatever restricts access runs in the listener slots or the first RouteSlots route
-// slots, which all releases have. The last route slot is for global limits.
+// manager of an earlier release. So every filter that restricts access runs in the listener slots or in the first
+// RouteSlots route slots, which all releases have. The last route slot is for global rate limits.
 var filterOrder = slices.Concat(
-	[]httpFilter{{name: ambiguousFilter, config: refuseAmbiguous()}},
-	[]httpFilter{slot(CompressionSlot, true), slot(ErrorPagesSlot, true), slot(GRPCWebSlot, true)},
-	slots(ListenerSlot, 0, SlotsBeforeCORS, false),
+	[]httpFilter{{name: ambiguousFilter, config: ambiguousFilterConfig()}},
+	[]httpFilter{slotFilter(CompressionSlot, true), slotFilter(ErrorPagesSlot, true), slotFilter(GRPCWebSlot, true)},
+	slotFilters(ListenerSlot, 0, SlotsBeforeCORS, false),
 	[]httpFilter{
 		{name: HeadersFilter, config: mustAny(headersFilter()), ofRoutes: true},
 		{name: LocationFilter, config: mustAny(locationFilter()), disabled: true, ofRoutes: true},
 		{name: CORSFilter, config: mustAny(&corsv3.Cors{}), disabled: true, ofRoutes: true},
 	},
-	slots(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
-	[]httpFilter{slot(BodySlot, true)},
-	slots(RouteSlot, 0, RouteSlots+1, true),
+	slotFilters(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
+	[]httpFilter{slotFilter(BodySlot, true)},
+	slotFilters(RouteSlot, 0, RouteSlots+1, true),
 	[]httpFilter{
 		{name: SessionFilter, config: mustAny(&statefulv3.StatefulSession{}), disabled: true, ofRoutes: true},
 		{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})},
 	},
 )
 
-func slot(name string, ofRoutes bool) httpFilter {
+func slotFilter(name string, ofRoutes bool) httpFilter {
 	return httpFilter{name: name, config: mustAny(&compositev3.Composite{}), disabled: true, ofRoutes: ofRoutes}
 }
 
-func slots(name func(int) string, from, to int, ofRoutes bool) (out []httpFilter) {
+func slotFilters(name func(int) string, from, to int, ofRoutes bool) (out []httpFilter) {
 	for i := from; i < to; i++ {
-		out = append(out, slot(name(i), ofRoutes))
+		out = append(out, slotFilter(name(i), ofRoutes))
 	}
 	return out
 }

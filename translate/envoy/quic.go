@@ -14,8 +14,8 @@ import (
 
 const quicSocket = "envoy.transport_sockets.quic"
 
-// QUICListener returns a listener for HTTP/3 without its chains. It has no settings, because a change of it would close
-// all its connections.
+// QUICListener returns a listener for HTTP/3 without its filter chains. It is not configurable, because any change to
+// it would close all its connections.
 func QUICListener(name, address string, port int32) *listenerv3.Listener {
 	at := listenAt(address, port)
 	at.GetSocketAddress().Protocol = corev3.SocketAddress_UDP
@@ -35,8 +35,8 @@ func QUICListener(name, address string, port int32) *listenerv3.Listener {
 	}
 }
 
-// QUICChain is like HTTPSChain, for a QUICListener. It changes the connection manager to HTTP/3. There is no such form
-// of DiscoveredChain: Envoy rejects a QUIC chain that does not contain its manager.
+// QUICChain is like HTTPSChain, but for a QUICListener. It changes the connection manager to HTTP/3. DiscoveredChain
+// has no QUIC variant, because Envoy rejects a QUIC chain that does not inline its manager.
 func QUICChain(name string, serverNames, secrets []string,
 	m *hcmv3.HttpConnectionManager) (*listenerv3.FilterChain, error) {
 	m.CodecType, m.HttpProtocolOptions, m.Http2ProtocolOptions = hcmv3.HttpConnectionManager_HTTP3, nil, nil
@@ -51,7 +51,7 @@ func QUICChain(name string, serverNames, secrets []string,
 	}
 	tls, err := Any(&quicv3.QuicDownstreamTransport{
 		DownstreamTlsContext: DownstreamTLS(secrets, nil, "h3"),
-		EnableEarlyData:      wrapperspb.Bool(false), // whoever records such a request can replay it
+		EnableEarlyData:      wrapperspb.Bool(false), // An attacker who records early data can replay it.
 	})
 	chain.TransportSocket = &corev3.TransportSocket{Name: quicSocket,
 		ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: tls}}
@@ -59,7 +59,7 @@ func QUICChain(name string, serverNames, secrets []string,
 }
 
 // AdvertiseHTTP3 returns bytes that make a marshalled RouteConfiguration tell clients the UDP port of HTTP/3 (RFC 9114,
-// section 3.1.1). In a connection manager, the header would drain all connections when it is switched on.
+// section 3.1.1). If the connection manager set the header, enabling HTTP/3 would drain all connections.
 func AdvertiseHTTP3(port int32) []byte {
 	return mustMarshal(&routev3.RouteConfiguration{ResponseHeadersToAdd: []*corev3.HeaderValueOption{{
 		Header:       &corev3.HeaderValue{Key: "alt-svc", Value: fmt.Sprintf(`h3=":%d"; ma=86400`, port)},

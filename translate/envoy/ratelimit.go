@@ -17,24 +17,26 @@ import (
 // RateLimitCluster is the name of the cluster of the service that counts requests for global rate limits.
 const RateLimitCluster = "fleetgate_ratelimit"
 
-// rateLimitPause is how long a proxy stops asking an address of the service after five failures in a row. Otherwise
-// each request would wait for a service that hangs.
-const rateLimitPause = 5 * time.Second
+// rateLimitEjectionTime is how long a proxy avoids an address of the service after five failures in a row. Without
+// ejection, each request would wait for a service that hangs.
+const rateLimitEjectionTime = 5 * time.Second
 
-// RateLimitService returns RateLimitCluster. trust is as in BackendTLS. See also WithStableFront.
+// RateLimitService returns the cluster named RateLimitCluster. trust has the same meaning as BackendTLS.Trust. See also
+// WithStableFront.
 func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, error) {
 	c := edsCluster(RateLimitCluster, clusterv3.Cluster_ROUND_ROBIN)
 	resolveByDNS(c)
 	c.LoadAssignment = LoadAssignment(RateLimitCluster, []Endpoint{at})
-	// An operator chose the name, so the system's servers resolve it. A proxy that starts does not wait for them.
+	// An operator chose the hostname, so the system's DNS servers resolve it. A starting proxy does not wait for the
+	// result.
 	c.TypedDnsResolverConfig = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
 		TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
 	c.WaitForWarmOnInit = wrapperspb.Bool(false)
 	c.OutlierDetection = &clusterv3.OutlierDetection{Interval: durationpb.New(time.Second),
-		BaseEjectionTime: durationpb.New(rateLimitPause), MaxEjectionTime: durationpb.New(rateLimitPause),
+		BaseEjectionTime: durationpb.New(rateLimitEjectionTime), MaxEjectionTime: durationpb.New(rateLimitEjectionTime),
 		MaxEjectionPercent: wrapperspb.UInt32(100), EnforcingSuccessRate: wrapperspb.UInt32(0)}
 	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{}}
-	// After a pause, the next request gets a new connection, in case the network has dropped this one.
+	// After an ejection, the next request gets a new connection, in case the network has dropped the old connection.
 	c.CloseConnectionsOnHostHealthFailure = true
 	if tls {
 		var err error
@@ -47,9 +49,10 @@ func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, 
 	return c, setProtocol(c, HTTP2, nil)
 }
 
-// WithStableFront renames a cluster, and returns it with an aggregate cluster that has its former name and leads to it.
-// Envoy resets the calls of filters to a cluster that it replaces, and the aggregate one never changes. Unlike
-// resource.Asker it costs a call nothing, but it ignores the cluster's retries, hashes and HTTP filters.
+// WithStableFront renames a cluster, and returns it together with an aggregate cluster that has the former name and
+// points to it. Envoy resets the calls that filters have in progress to a cluster when it replaces that cluster, and
+// the aggregate cluster never changes. Unlike the forward-auth listener (resource.Asker), the aggregate cluster adds no
+// cost to a call, but it ignores the retries, hash policies and HTTP filters of the cluster behind it.
 func WithStableFront(c *clusterv3.Cluster) []*clusterv3.Cluster {
 	behind := proto.CloneOf(c)
 	behind.Name += "_service"

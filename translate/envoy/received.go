@@ -16,22 +16,22 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// A connection manager removes some headers of clients before any route or filter sees them. This file tells which
-// headers a marshalled route reads, and which of them it never receives.
+// A connection manager removes some client headers before any route or filter sees them. This file finds the headers
+// that a marshalled route reads but never receives.
 
-var isOrigin, isEnvoy = fullMatch(originHeaders), fullMatch(envoyHeaders)
+var originHeaderRE, envoyHeaderRE = fullMatch(originHeaders), fullMatch(envoyHeaders)
 
-var isDescribing, isOriginal = fullMatch(describingHeaders), fullMatch("x-original-forwarded-(for|host)")
+var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaders), fullMatch("x-original-forwarded-(for|host)")
 
-// rewritten matches the headers that Envoy writes again after it has removed the client's.
-var rewritten = fullMatch(`x-forwarded-(for|proto)|x-envoy-(external-address|internal)`)
+// rewrittenHeaderRE matches the headers that Envoy sets again after it has removed the client's values.
+var rewrittenHeaderRE = fullMatch(`x-forwarded-(for|proto)|x-envoy-(external-address|internal)`)
 
 // Unreceived returns a message for each header that a marshalled Route reads but never receives from a client. filtered
-// means that filters of the listener run first, which may vouch for the origin of a request.
+// means that the listener's filters run first, and may set the headers that describe the origin of a request.
 func (e Edge) Unreceived(route []byte, filtered bool) (out []string) {
 	var r routev3.Route
 	if proto.Unmarshal(route, &r) != nil {
-		return nil // Envoy rejects such a route, and its status says so
+		return nil // Envoy rejects an invalid route, and the route's status reports that.
 	}
 	for _, h := range r.GetMatch().GetHeaders() {
 		if why := e.WhyDropped(h.Name, filtered); why != "" {
@@ -44,24 +44,24 @@ func (e Edge) Unreceived(route []byte, filtered bool) (out []string) {
 	}
 	for _, byName := range configs {
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
-			out = append(out, e.unreceivedBy(byName[name])...)
+			out = append(out, e.droppedHeaderMessages(byName[name])...)
 		}
 	}
 	return out
 }
 
-// UnreceivedByFilter is like Unreceived, for a marshalled result of Authorize.
+// UnreceivedByFilter is like Unreceived, but for a marshalled result of Authorize.
 func (e Edge) UnreceivedByFilter(config []byte) []string {
 	var packed anypb.Any
 	if proto.Unmarshal(config, &packed) != nil {
-		return nil // as in Unreceived
+		return nil // Envoy rejects an invalid filter, and the status reports that.
 	}
-	return e.unreceivedBy(&packed)
+	return e.droppedHeaderMessages(&packed)
 }
 
-func (e Edge) unreceivedBy(config *anypb.Any) (out []string) {
+func (e Edge) droppedHeaderMessages(config *anypb.Any) (out []string) {
 	report := func(name, reader string) {
-		if why := e.whyNoUnderscores(name); why != "" {
+		if why := e.whyUnderscoreDropped(name); why != "" {
 			out = append(out, fmt.Sprintf("header %q never reaches %s, because %s", name, reader, why))
 		}
 	}
@@ -78,12 +78,13 @@ func (e Edge) unreceivedBy(config *anypb.Any) (out []string) {
 	return out
 }
 
-// WhyDropped returns why a client's header does not arrive, "" = it does. filtered is as for Unreceived.
+// WhyDropped returns why a client's header does not arrive, or "" if it arrives. filtered has the same meaning as for
+// Unreceived.
 func (e Edge) WhyDropped(name string, filtered bool) string {
-	return cmp.Or(e.whyNoUnderscores(name), e.whyRemoved(name, filtered))
+	return cmp.Or(e.whyUnderscoreDropped(name), e.whyRemoved(name, filtered))
 }
 
-// unpack returns the message in an Any, or nil if it holds none of that type.
+// unpack returns the message in an Any, or nil if the Any holds no message of type T.
 func unpack[T any, M interface {
 	*T
 	proto.Message
@@ -94,8 +95,9 @@ func unpack[T any, M interface {
 	return nil
 }
 
-// whyNoUnderscores returns why a header does not arrive if its name has an underscore, "" = it is no obstacle.
-func (e Edge) whyNoUnderscores(name string) string {
+// whyUnderscoreDropped returns why a header with an underscore in its name does not arrive. It returns "" if the name
+// has no underscore, or if underscores are allowed.
+func (e Edge) whyUnderscoreDropped(name string) string {
 	if !strings.Contains(name, "_") || e.Underscores == "Allow" {
 		return ""
 	}
@@ -107,18 +109,19 @@ func (e Edge) whyNoUnderscores(name string) string {
 		"headers.withUnderscoresAction to Allow in the Gateway's EnvoyFleet"
 }
 
-// whyRemoved returns why configureClientIdentity removes a header, "" = it does not.
+// whyRemoved returns why configureClientIdentity removes a header, or "" if the header is kept.
 func (e Edge) whyRemoved(name string, filtered bool) string {
 	switch {
-	case rewritten.MatchString(name), e.ForwardCertificate != nil && strings.EqualFold(name, "x-forwarded-client-cert"):
-	case isEnvoy.MatchString(name):
+	case rewrittenHeaderRE.MatchString(name),
+		e.ForwardCertificate != nil && strings.EqualFold(name, "x-forwarded-client-cert"):
+	case envoyHeaderRE.MatchString(name):
 		return "the Gateway removes the x-envoy headers of clients: use a header with another name"
 	case filtered:
-	case e.SetForwarded && isDescribing.MatchString(name) && !isOriginal.MatchString(name):
+	case e.SetForwarded && gatewayOnlyHeaderRE.MatchString(name) && !originalHeaderRE.MatchString(name):
 		return "the Gateway sets it only after it has chosen a rule: match on X-Forwarded-For or X-Forwarded-Proto"
-	case (isOrigin.MatchString(name) || e.SetForwarded && isOriginal.MatchString(name)) && !e.trustsPeer():
+	case (originHeaderRE.MatchString(name) || e.SetForwarded && originalHeaderRE.MatchString(name)) && !e.trustsPeer():
 		return "the Gateway accepts it only from trusted proxies: name them in clientIPDetection of its EnvoyFleet"
-	case e.OnlyAddress && (isOrigin.MatchString(name) ||
+	case e.OnlyAddress && (originHeaderRE.MatchString(name) ||
 		e.SetForwarded && strings.EqualFold(name, "x-original-forwarded-host")):
 		return "the Gateway takes only the address from proxies: change clientIPDetection.trust in its EnvoyFleet"
 	}

@@ -14,22 +14,24 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// CheckReport is the name of the agent's checker that logs what a reporting policy would refuse. It gets a Report.
+// CheckReport is the name of the agent's checker that logs the requests that a policy in Report mode would deny. Its
+// settings are a Report.
 const CheckReport = "report"
 
 // reportTimeout is how long a request waits for an agent that hangs.
 const reportTimeout = 250 * time.Millisecond
 
-// Report says where the agent finds the check that a request has failed.
+// Report tells the agent where to find the name of the check that a request has failed.
 type Report struct {
 	Policy string `json:"policy"` // NAMESPACE/NAME
-	// Namespace and Key lead to a text in dynamic metadata: a number, a space, and the name of the check.
+	// Namespace and Key locate a string in dynamic metadata. The string has a number, a space, and the name of the
+	// check.
 	Namespace string `json:"namespace"`
 	Key       string `json:"key"`
 }
 
-// LogRefusal returns a filter that tells the agent about a request. It pauses the request, and always lets it pass.
-// The access log would not do, because its format is a part of the listener.
+// LogRefusal returns a filter that tells the agent about a request that a policy would deny. The filter pauses the
+// request, and always lets it pass. The access log cannot be used for this, because its format is part of the listener.
 func LogRefusal(r Report) (*authzv3.ExtAuthz, error) {
 	settings, err := json.Marshal(r)
 	if err != nil {
@@ -44,34 +46,34 @@ func LogRefusal(r Report) (*authzv3.ExtAuthz, error) {
 	return ask, nil
 }
 
-// reportAction names the action of a slot whose filters refuse no request.
-const reportAction = "only-reports"
+// reportOnlyAction is the name of the action of a slot whose filters never deny a request.
+const reportOnlyAction = "only-reports"
 
-// ReportInSlot is InSlot for filters that refuse no request. RemoveReports recognizes the result.
+// ReportInSlot is like InSlot, but for filters that never deny a request. RemoveReports recognizes the result.
 func ReportInSlot(filters ...proto.Message) (*anypb.Any, error) {
 	always, err := execute(filters)
 	if err != nil {
 		return nil, err
 	}
-	always.GetAction().Name = reportAction
+	always.GetAction().Name = reportOnlyAction
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
 }
 
-// RemoveReports takes what ReportInSlot has made out of the slots of a route, and moves the other stages up.
+// RemoveReports removes the results of ReportInSlot from the slots of a route, and moves the remaining slots forward.
 func RemoveReports(r *routev3.Route) {
 	next := 0
 	for i := range RouteSlots + 1 {
 		stage := r.TypedPerFilterConfig[RouteSlot(i)]
 		delete(r.TypedPerFilterConfig, RouteSlot(i))
-		if stage != nil && !onlyReports(stage) {
+		if stage != nil && !isReportOnly(stage) {
 			r.TypedPerFilterConfig[RouteSlot(next)] = stage
 			next++
 		}
 	}
 }
 
-func onlyReports(stage *anypb.Any) bool {
+func isReportOnly(stage *anypb.Any) bool {
 	var slot compositev3.CompositePerRoute
-	return bytes.Contains(stage.Value, []byte(reportAction)) && // most stages need not be unmarshalled
-		stage.UnmarshalTo(&slot) == nil && slot.Matcher.GetOnNoMatch().GetAction().GetName() == reportAction
+	return bytes.Contains(stage.Value, []byte(reportOnlyAction)) && // This avoids unmarshalling most stages.
+		stage.UnmarshalTo(&slot) == nil && slot.Matcher.GetOnNoMatch().GetAction().GetName() == reportOnlyAction
 }

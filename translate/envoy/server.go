@@ -10,9 +10,10 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// Responses say "server: envoy", which hides the software of backends and authorization servers. The connection manager
-// would write that header last, after the changes of a route. HeadersFilter writes it instead, and then applies the
-// route's changes. The default is thus still a part of the listener, and holds for responses without a route.
+// Responses have the header "server: envoy", which hides the software of backends and authorization servers. The
+// connection manager would write that header last, and so overwrite a route's changes. HeadersFilter writes it instead,
+// and then applies the route's changes. The default is thus still part of the listener, and also applies to responses
+// without a route.
 const serverHeader = "server"
 
 // HeaderChange is a change that HeadersFilter makes to a response.
@@ -21,7 +22,7 @@ type HeaderChange = *mutationv3.HeaderMutation
 // headersFilter returns the configuration of HeadersFilter in the connection manager.
 func headersFilter() *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
-		RequestMutations:  []HeaderChange{plainConnection},
+		RequestMutations:  []HeaderChange{sanitizeConnection},
 		ResponseMutations: []HeaderChange{appendChange(SetHeader(serverHeader, "envoy"))}}}
 }
 
@@ -29,7 +30,7 @@ func appendChange(h *corev3.HeaderValueOption) HeaderChange {
 	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: h}}
 }
 
-// ServerChanges returns those changes of a response that concern the header Server, removals first.
+// ServerChanges returns the response header changes that concern the Server header, removals first.
 func ServerChanges(remove []string, add []*corev3.HeaderValueOption) (out []HeaderChange) {
 	for _, name := range remove {
 		if strings.EqualFold(name, serverHeader) {
@@ -44,8 +45,8 @@ func ServerChanges(remove []string, add []*corev3.HeaderValueOption) (out []Head
 	return out
 }
 
-// ChangeResponses returns the configuration of HeadersFilter for a route or a weighted cluster. With cors, it includes
-// VaryByOrigin. It is not validated, because the route that contains it has the same headers.
+// ChangeResponses returns the configuration of HeadersFilter for a route or a weighted cluster. If cors is set, it
+// includes VaryByOrigin. The result is not validated, because the route that contains it has the same headers.
 func ChangeResponses(changes []HeaderChange, cors bool) *anypb.Any {
 	if cors {
 		changes = append([]HeaderChange{varyByOrigin}, changes...)
@@ -53,7 +54,7 @@ func ChangeResponses(changes []HeaderChange, cors bool) *anypb.Any {
 	m := &headermutationv3.HeaderMutationPerRoute{Mutations: &headermutationv3.Mutations{ResponseMutations: changes}}
 	packed := &anypb.Any{}
 	if err := anypb.MarshalFrom(packed, m, proto.MarshalOptions{Deterministic: true}); err != nil {
-		panic(err) // only for invalid UTF-8, which no API server delivers
+		panic(err) // This fails only for invalid UTF-8, which no API server delivers.
 	}
 	return packed
 }

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// InSlot returns the configuration by which a route or a host runs filters in a slot. Only the last of them may pause a
-// request. Without filters, the slot does nothing, whatever the host says.
+// InSlot returns the configuration that makes a route or a virtual host run filters in a slot. Only the last filter may
+// pause a request. Without filters, the slot does nothing, even if the virtual host configures it.
 func InSlot(filters ...proto.Message) (*anypb.Any, error) {
 	always, err := execute(filters)
 	if err != nil {
@@ -22,20 +22,20 @@ func InSlot(filters ...proto.Message) (*anypb.Any, error) {
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
 }
 
-// skip is the configuration of a slot that does nothing.
-var skip, _ = InSlot()
+// skipConfig is the configuration of a slot that does nothing.
+var skipConfig, _ = InSlot()
 
 // Skip makes a slot do nothing for the requests of a route.
 func Skip(r *routev3.Route, slot string) {
 	if r.TypedPerFilterConfig == nil {
 		r.TypedPerFilterConfig = map[string]*anypb.Any{}
 	}
-	r.TypedPerFilterConfig[slot] = skip
+	r.TypedPerFilterConfig[slot] = skipConfig
 }
 
 // Skips reports whether Skip was applied to a slot of a route.
 func Skips(r *routev3.Route, slot string) bool {
-	return proto.Equal(r.TypedPerFilterConfig[slot], skip)
+	return proto.Equal(r.TypedPerFilterConfig[slot], skipConfig)
 }
 
 // execute returns the action of a slot that runs filters.
@@ -57,7 +57,7 @@ func execute(filters []proto.Message) (*xdsmatcherv3.Matcher_OnMatch, error) {
 		Action: &xdscorev3.TypedExtensionConfig{Name: "always", TypedConfig: action}}}, err
 }
 
-// GenericSecret returns the secret for credentials of a filter.
+// GenericSecret returns the SDS secret that holds the credentials of a filter.
 func GenericSecret(name string, plain []byte) *tlsv3.Secret {
 	return &tlsv3.Secret{Name: name,
 		Type: &tlsv3.Secret_GenericSecret{GenericSecret: &tlsv3.GenericSecret{Secret: inline(plain)}}}

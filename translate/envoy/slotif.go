@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// InSlotIf is like InSlot, but runs the filters only if the dynamic metadata that earlier slots have left meets one of
-// some conditions. Without conditions, it always runs them.
+// InSlotIf is like InSlot, but runs the filters only if the dynamic metadata from earlier slots meets at least one of
+// the conditions. Without conditions, it always runs the filters.
 func InSlotIf(conditions []*matcherv3.MetadataMatcher, filters ...proto.Message) (*anypb.Any, error) {
 	if len(conditions) == 0 {
 		return InSlot(filters...)
@@ -28,7 +28,7 @@ func InSlotIf(conditions []*matcherv3.MetadataMatcher, filters ...proto.Message)
 	if failed != nil {
 		return nil, failed
 	}
-	when := oneHolds(each...)
+	when := orPredicate(each...)
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{
 		MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
 			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: run}}}}}})
@@ -37,7 +37,7 @@ func InSlotIf(conditions []*matcherv3.MetadataMatcher, filters ...proto.Message)
 // InSlotUnless is like InSlot, but the slot does nothing for the requests that meet a condition.
 func InSlotUnless(condition *matcherv3.MetadataMatcher, filters ...proto.Message) (*anypb.Any, error) {
 	run, badFilter := execute(filters)
-	nothing, _ := execute(nil) // it has no input
+	nothing, _ := execute(nil) // This cannot fail without filters.
 	when, badCondition := metadataPredicate(condition)
 	if err := errors.Join(badFilter, badCondition); err != nil {
 		return nil, err

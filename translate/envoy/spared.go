@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// An error page is a new response, which can take over only one line of a header. This file recognizes the responses
-// whose login depends on more.
+// An error page is a new response, and can copy only one line of each header from the original response. This file
+// recognizes the responses that need several lines for authentication to work.
 
 type (
 	predicate  = xdsmatcherv3.Matcher_MatcherList_Predicate
@@ -18,24 +18,28 @@ type (
 )
 
 const (
-	// ownCookie matches the lines of Set-Cookie, which Envoy joins by commas, if the agent has written one.
-	ownCookie = `(?:.*,)?(?:__Host-)?fleetgate-[0-9a-f]{12}-.*`
-	// secondChallenge matches the joined lines of WWW-Authenticate: a scheme follows a comma, and not a parameter.
-	secondChallenge = `.*,[A-Za-z][-\w]*(?:[ ,].*)?`
+	// agentCookiePattern matches the Set-Cookie lines, which Envoy joins with commas, if the agent has written one of
+	// them.
+	agentCookiePattern = `(?:.*,)?(?:__Host-)?fleetgate-[0-9a-f]{12}-.*`
+	// multiChallengePattern matches the joined lines of WWW-Authenticate if they hold several challenges: a comma is
+	// then followed by a scheme, and not by a parameter.
+	multiChallengePattern = `.*,[A-Za-z][-\w]*(?:[ ,].*)?`
 )
 
-// SpareLogins returns a matcher of responses that skips those with the cookies of a login, or with several lines of
-// challenges, of which browsers would read only the first. The cookies of a backend do not count.
+// SpareLogins wraps the matcher of error pages so that it skips two kinds of responses: responses that set
+// authentication cookies, and responses with several challenge lines, because browsers would read only the first
+// challenge. A backend's cookies do not count.
 func SpareLogins(pages *xdsmatcherv3.Matcher) *xdsmatcherv3.Matcher {
 	is := func(input proto.Message, value string) *predicate {
-		return inputMatches(input, exactValues([]string{value}))
+		return inputMatches(input, exactMatchers([]string{value}))
 	}
 	refusalWithCookie := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_AndMatcher{
 		AndMatcher: &predicates{Predicate: []*predicate{is(&matcherv3.HttpResponseLocalReplyMatchInput{}, "true"),
-			is(&matcherv3.HttpResponseStatusCodeClassMatchInput{}, "4xx"), responseHeaderLike("set-cookie", ".+")}}}}
+			is(&matcherv3.HttpResponseStatusCodeClassMatchInput{}, "4xx"), responseHeaderMatches("set-cookie", ".+")}}}}
 	spared := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-		OrMatcher: &predicates{Predicate: []*predicate{responseHeaderLike("set-cookie", ownCookie), serverSetsCookie(),
-			refusalWithCookie, responseHeaderLike("www-authenticate", secondChallenge)}}}}
+		OrMatcher: &predicates{Predicate: []*predicate{responseHeaderMatches("set-cookie", agentCookiePattern),
+			authServerSetsCookie(),
+			refusalWithCookie, responseHeaderMatches("www-authenticate", multiChallengePattern)}}}}
 	others := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_NotMatcher{NotMatcher: spared}}
 	return &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
 		MatcherList: &xdsmatcherv3.Matcher_MatcherList{Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{
@@ -44,13 +48,14 @@ func SpareLogins(pages *xdsmatcherv3.Matcher) *xdsmatcherv3.Matcher {
 		}}}}}
 }
 
-func responseHeaderLike(name, expr string) *predicate {
+func responseHeaderMatches(name, expr string) *predicate {
 	return inputMatches(&matcherv3.HttpResponseHeaderMatchInput{HeaderName: name},
-		[]*xdsmatcherv3.StringMatcher{wholeValue(expr)})
+		[]*xdsmatcherv3.StringMatcher{fullRegexMatcher(expr)})
 }
 
-// serverSetsCookie holds if a server of forward authentication has sent a cookie: see ForwardAuth.NotesCookies.
-func serverSetsCookie() *predicate {
+// authServerSetsCookie returns a predicate that is true if a forward-auth server has sent a cookie: see
+// ForwardAuth.NotesCookies.
+func authServerSetsCookie() *predicate {
 	input := &inputsv3.DynamicMetadataInput{Filter: "envoy.filters.http.ext_authz",
 		Path: []*inputsv3.DynamicMetadataInput_PathSegment{{
 			Segment: &inputsv3.DynamicMetadataInput_PathSegment_Key{Key: "set-cookie"}}}}

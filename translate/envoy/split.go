@@ -6,11 +6,11 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Envoy draws one of an action's weighted clusters at random, before that cluster hashes a key. So a key stays on its
-// endpoint only if the action hashes it too.
+// Envoy picks one of an action's weighted clusters at random, before that cluster hashes a key. So a key stays on its
+// endpoint only if the action hashes the key too.
 
-// SplitKey returns the hash policy of an action for the key of a cluster, nil = none. It sets no cookie, which remains
-// the job of the cluster.
+// SplitKey returns the hash policy that makes an action hash the same key as a cluster, or nil if key is nil. The
+// policy never sets a cookie, because the cluster does that.
 func SplitKey(key *routev3.RouteAction_HashPolicy) []*routev3.RouteAction_HashPolicy {
 	if key == nil {
 		return nil
@@ -22,8 +22,8 @@ func SplitKey(key *routev3.RouteAction_HashPolicy) []*routev3.RouteAction_HashPo
 	return []*routev3.RouteAction_HashPolicy{key}
 }
 
-// Split makes an action choose among its clusters by a SplitKey; nil = at random. It does nothing if the action has no
-// choice, or if that has been decided before.
+// Split makes an action choose among its clusters by a SplitKey, or at random if key is nil. It does nothing if the
+// action has only one destination, or if its way of choosing is already set.
 func Split(a *routev3.RouteAction, key []*routev3.RouteAction_HashPolicy) {
 	if w := a.GetWeightedClusters(); len(Destinations(a)) > 1 && w.RandomValueSpecifier == nil {
 		a.HashPolicy = key
@@ -31,7 +31,7 @@ func Split(a *routev3.RouteAction, key []*routev3.RouteAction_HashPolicy) {
 	}
 }
 
-// SplitsBy reports whether an action chooses among its clusters by the key of one of them.
+// SplitsBy reports whether an action chooses among its clusters by key, which is the hash key of one of these clusters.
 func SplitsBy(a *routev3.RouteAction, key *routev3.RouteAction_HashPolicy) bool {
 	return len(a.GetHashPolicy()) > 0 && proto.Equal(a.HashPolicy[0], SplitKey(key)[0])
 }

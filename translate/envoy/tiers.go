@@ -11,21 +11,22 @@ import (
 
 // This file moves requests away from the members of a ServiceImport that are drained, or have lost most of their pods.
 //
-// Envoy gives each priority, in order, as many percent of the requests as its healthy fraction times the
-// overprovisioning factor, until none are left; if the sum is below 100, it scales the shares up. So a factor of 70
-// divides the requests 70 to 30 between two healthy priorities, and either gets all of them if the other is ejected.
-// The factor applies to all priorities, so the larger share must come first. Weights of endpoints would not do: the
-// balancer divides them by the active requests, and a retry could not avoid a cluster that has failed.
+// Envoy gives each priority, in order, a percentage of the requests equal to its healthy fraction times the
+// overprovisioning factor, until no requests are left. If the sum is below 100, Envoy scales the shares up. So a factor
+// of 70 divides the requests 70 to 30 between two healthy priorities, and either priority gets all requests if the
+// other is ejected. The factor applies to all priorities, so the larger share must come first. Endpoint weights would
+// not work: the load balancer divides them by the number of active requests, and a retry could not avoid a cluster that
+// has failed.
 
-// tier holds members that have the same priority.
+// tier holds the members of a ServiceImport that have the same Envoy priority.
 type tier struct {
 	members []ImportMember
-	percent int // of the requests, while all endpoints are healthy
+	percent int // share of the requests while all endpoints are healthy
 }
 
-// tiersOf returns the members that have endpoints by priority. It returns nil if no member gives requests away, or if
-// no other member can take them. Otherwise no tier is empty: Envoy's workers update one priority after the other, and
-// must find endpoints in between.
+// tiersOf groups the members that have endpoints by priority. It returns nil if no member sheds requests, or if no
+// other member can take them. No returned tier is empty, because Envoy's workers update one priority at a time, and
+// must find endpoints between these updates.
 func tiersOf(all []ImportMember) []tier {
 	if !slices.ContainsFunc(all, func(m ImportMember) bool { return m.Drained > 0 || m.Own && m.NotReady > 0 }) {
 		return nil
@@ -46,9 +47,9 @@ func tiersOf(all []ImportMember) []tier {
 	}
 	var out []tier
 	if others := slices.Concat(whole, partly); len(own) > 0 {
-		out = divide(own, others, ownShare(own[0], sizeOf(others...)))
+		out = splitIntoTiers(own, others, localPercent(own[0], podCount(others...)))
 	} else if len(others) > 0 {
-		out = divide(partly, whole, max(1, keptBy(partly)/sizeOf(slices.Concat(others, drained)...)))
+		out = splitIntoTiers(partly, whole, max(1, undrainedWeight(partly)/podCount(slices.Concat(others, drained)...)))
 	}
 	if len(drained) > 0 {
 		out = append(out, tier{members: drained})
@@ -59,8 +60,9 @@ func tiersOf(all []ImportMember) []tier {
 	return out
 }
 
-// ShareOf returns the percentage of an import's requests that a drained cluster gets at most, while all endpoints are
-// healthy. That is the share of its whole tier, within which the balancer prefers whichever pods answer faster.
+// ShareOf returns the highest percentage of a ServiceImport's requests that a drained cluster gets while all endpoints
+// are healthy. That is the share of the cluster's whole tier, because within a tier the load balancer prefers the pods
+// that answer faster.
 func ShareOf(cluster string, members []ImportMember) int {
 	for _, t := range tiersOf(members) {
 		if slices.ContainsFunc(t.members, func(m ImportMember) bool { return m.Cluster == cluster }) {
@@ -70,12 +72,14 @@ func ShareOf(cluster string, members []ImportMember) int {
 	return 100
 }
 
-// AllowTiers prepares an ImportCluster for tiers. With their low factor, a few ejections bring the sum of all
-// priorities below 100. By default, a priority that has lost half of its endpoints would then use these again.
+// AllowTiers prepares an ImportCluster for tiers. With their low overprovisioning factor, a few ejections bring the sum
+// of all priorities below 100. By default, a priority that has lost half of its endpoints would then enter panic mode,
+// and use the ejected endpoints again.
 func AllowTiers(c *clusterv3.Cluster) { avoidUnhealthy(c) }
 
-// divide returns the tiers in which some members get a percentage of the requests, and others get the rest.
-func divide(some, others []ImportMember, percent int) []tier {
+// splitIntoTiers returns tiers that give percent of the requests to the members in some, and the rest to the members in
+// others.
+func splitIntoTiers(some, others []ImportMember, percent int) []tier {
 	switch {
 	case len(some) == 0 || len(others) == 0:
 		return []tier{{slices.Concat(some, others), 100}}
@@ -85,25 +89,26 @@ func divide(some, others []ImportMember, percent int) []tier {
 	return []tier{{some, percent}, {others, 100 - percent}}
 }
 
-// ownShare returns the percentage of requests that stays in the proxy's cluster, if other clusters have so many pods.
-// A ready pod takes the requests of one that is not, so a rolling update or a doubling moves nothing. The rest
-// overflows, but only until the pods of all clusters get the same.
-func ownShare(own ImportMember, elsewhere int) int {
-	ready := sizeOf(own)
+// localPercent returns the percentage of requests that stays in the proxy's own cluster. elsewhere is the number of
+// pods in other clusters. Each ready pod takes over the requests of one unready pod, so a rolling update or a doubling
+// of replicas moves no requests. Further requests overflow, but only until the pods of all clusters get equal shares.
+func localPercent(own ImportMember, elsewhere int) int {
+	ready := podCount(own)
 	stays := min(100, max(200*ready/(ready+own.NotReady), 100*ready/(ready+elsewhere)))
 	return max(1, stays*(100-own.Drained)/100)
 }
 
-// keptBy returns the sum, over the pods of some members, of the percentage that is not drained.
-func keptBy(members []ImportMember) (n int) {
+// undrainedWeight sums, over all pods of the members, the percentage that is not drained.
+func undrainedWeight(members []ImportMember) (n int) {
 	for _, m := range members {
-		n += sizeOf(m) * (100 - m.Drained)
+		n += podCount(m) * (100 - m.Drained)
 	}
 	return n
 }
 
-// sizeOf returns the number of pods of some members. The addresses of an east-west Gateway count as the pods behind it.
-func sizeOf(members ...ImportMember) (n int) {
+// podCount returns the number of pods of the members. The addresses of an east-west Gateway count as the pods behind
+// it.
+func podCount(members ...ImportMember) (n int) {
 	for _, m := range members {
 		for _, e := range m.endpoints().LbEndpoints {
 			n += weightOf(e)
@@ -119,12 +124,12 @@ func weightOf(e *endpointv3.LbEndpoint) int {
 func (m ImportMember) endpoints() *endpointv3.LocalityLbEndpoints {
 	group, _ := endpointGroup(m.Assignment)
 	out := &endpointv3.LocalityLbEndpoints{}
-	_ = proto.Unmarshal(group, out) // LoadAssignment made the group
+	_ = proto.Unmarshal(group, out) // This cannot fail, because LoadAssignment marshalled the group.
 	return out
 }
 
-// weighted returns the member's group of endpoints, with their weights multiplied by a factor.
-func (m ImportMember) weighted(factor int) []byte {
+// scaledEndpoints returns the member's marshalled endpoint group, with the weights multiplied by a factor.
+func (m ImportMember) scaledEndpoints(factor int) []byte {
 	group := m.endpoints()
 	for _, e := range group.LbEndpoints {
 		e.LoadBalancingWeight = wrapperspb.UInt32(uint32(weightOf(e) * max(1, factor)))
@@ -132,8 +137,8 @@ func (m ImportMember) weighted(factor int) []byte {
 	return mustMarshal(group)
 }
 
-// tieredAssignment returns the load assignment of a ServiceImport with a priority for each tier. Within a tier, members
-// that are drained to different degrees differ in their weights.
+// tieredAssignment returns the load assignment of a ServiceImport with one priority for each tier. Within a tier,
+// members that are drained by different percentages get different weights.
 func tieredAssignment(name string, tiers []tier) []byte {
 	out := appendBytes(nil, assignmentName, name)
 	for priority, t := range tiers {
@@ -141,7 +146,7 @@ func tieredAssignment(name string, tiers []tier) []byte {
 		for _, m := range t.members {
 			group, _ := endpointGroup(m.Assignment)
 			if uneven {
-				group = m.weighted(100 - m.Drained)
+				group = m.scaledEndpoints(100 - m.Drained)
 			}
 			out = appendBytes(out, assignmentEndpoints, m.locality(group, priority))
 		}
@@ -151,24 +156,25 @@ func tieredAssignment(name string, tiers []tier) []byte {
 	}
 	factor := wrapperspb.UInt32(uint32(tiers[0].percent))
 	policy := &endpointv3.ClusterLoadAssignment_Policy{OverprovisioningFactor: factor}
-	return appendBytes(out, assignmentPolicy, mustMarshal(policy))
+	return appendBytes(out, assignmentPolicyField, mustMarshal(policy))
 }
 
-// assignmentPolicy is the field number in ClusterLoadAssignment; TestSharesOfMembers checks it against the proto.
-const assignmentPolicy = 4
+// assignmentPolicyField is the field number of ClusterLoadAssignment.policy. TestSharesOfMembers checks it against the
+// proto.
+const assignmentPolicyField = 4
 
-// percentWeight is the sum of the weights that get one percent of a stream's connections.
-const percentWeight = 10_000
+// weightPerPercent is the total endpoint weight that receives one percent of an L4 route's connections.
+const weightPerPercent = 10_000
 
-// tieredStream returns the endpoints of the tiers that get connections, as one group with weights.
+// tieredStream returns the endpoints of the tiers that receive an L4 route's connections, as one weighted group.
 func tieredStream(tiers []tier) (out []byte) {
 	for _, t := range tiers {
 		if t.percent == 0 {
 			continue
 		}
-		kept := keptBy(t.members)
+		kept := undrainedWeight(t.members)
 		for _, m := range t.members {
-			out = append(out, m.marked(m.weighted(percentWeight*t.percent*(100-m.Drained)/kept))...)
+			out = append(out, m.marked(m.scaledEndpoints(weightPerPercent*t.percent*(100-m.Drained)/kept))...)
 		}
 	}
 	return out

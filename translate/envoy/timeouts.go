@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// ClientTimeouts limit how long HTTP clients may take. nil = the default, 0 = no limit.
+// ClientTimeouts limits how long HTTP clients may take. A nil field means the default, and 0 means no limit.
 type ClientTimeouts struct {
 	Idle, RequestHeaders, Request, StreamIdle, MaxConnectionAge *time.Duration
 }
@@ -30,12 +30,13 @@ func (t *ClientTimeouts) configure(m *hcmv3.HttpConnectionManager) {
 	set(&m.StreamIdleTimeout, t.StreamIdle)
 	if age := t.MaxConnectionAge; age != nil && *age > 0 {
 		set(&m.CommonHttpProtocolOptions.MaxConnectionDuration, age)
-		// Announce the end in the next response, instead of closing a connection that the client may just be reusing.
+		// Announce the close in the next response, instead of closing a connection that the client may be about to
+		// reuse.
 		m.Http1SafeMaxConnectionDuration = true
 	}
 }
 
-// ClientKeepalive is the TCP keepalive of clients' connections. 0 = the default.
+// ClientKeepalive configures TCP keepalive for client connections. A zero field means the default.
 type ClientKeepalive struct {
 	IdleSeconds, IntervalSeconds, Probes uint32
 }

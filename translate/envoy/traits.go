@@ -9,33 +9,33 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// This file reads from compiled configuration the traits by which one feature limits another.
+// This file inspects compiled configuration for the properties that make one feature limit another.
 
-// Hashes reports whether a patch chooses endpoints by a key.
+// Hashes reports whether a cluster patch chooses endpoints by consistent hashing.
 func Hashes(patch []byte) bool {
 	var p clusterv3.Cluster
 	return proto.Unmarshal(patch, &p) == nil && p.LbPolicy == clusterv3.Cluster_MAGLEV
 }
 
-// HashKey returns the key by which a patch chooses endpoints, nil = none.
+// HashKey returns the key that a cluster patch hashes to choose endpoints, or nil if there is none.
 func HashKey(patch []byte) *routev3.RouteAction_HashPolicy {
 	var p clusterv3.Cluster
 	if proto.Unmarshal(patch, &p) != nil {
 		return nil
 	}
-	if http, _ := optionsOf(&p); len(http.GetHashPolicy()) > 0 {
+	if http, _ := httpOptionsOf(&p); len(http.GetHashPolicy()) > 0 {
 		return http.HashPolicy[0]
 	}
 	return nil
 }
 
-// ProtocolOf returns the version of HTTP of a marshalled cluster.
+// ProtocolOf returns the HTTP version of a marshalled cluster.
 func ProtocolOf(cluster []byte) Protocol {
 	var c clusterv3.Cluster
 	if proto.Unmarshal(cluster, &c) != nil {
 		return HTTP1
 	}
-	switch http, _ := optionsOf(&c); {
+	switch http, _ := httpOptionsOf(&c); {
 	case http.GetAutoConfig() != nil:
 		return Negotiated
 	case http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() != nil:
@@ -44,7 +44,7 @@ func ProtocolOf(cluster []byte) Protocol {
 	return HTTP1
 }
 
-// Destinations returns the clusters that get some of an action's requests.
+// Destinations returns the clusters that receive a nonzero share of an action's requests.
 func Destinations(a *routev3.RouteAction) (out []string) {
 	if name := a.GetCluster(); name != "" {
 		return []string{name}
@@ -57,7 +57,8 @@ func Destinations(a *routev3.RouteAction) (out []string) {
 	return out
 }
 
-// RequestChanges returns the headers that a route removes from the requests for a cluster, and those that it then sets.
+// RequestChanges returns the headers that a route removes from the requests for a cluster, and the headers that it then
+// sets.
 func RequestChanges(r *routev3.Route, cluster string) (removed, set []string) {
 	removed, added := r.RequestHeadersToRemove, r.RequestHeadersToAdd
 	for _, c := range r.GetRoute().GetWeightedClusters().GetClusters() {
@@ -72,7 +73,8 @@ func RequestChanges(r *routev3.Route, cluster string) (removed, set []string) {
 	return removed, set
 }
 
-// AllowsUpgrades reports whether the first of some actions that mentions Upgrades allows one of them.
+// AllowsUpgrades reports whether the actions allow any protocol in Upgrades. The first action that configures upgrades
+// decides.
 func AllowsUpgrades(actions ...*routev3.RouteAction) bool {
 	for _, a := range actions {
 		if all := a.GetUpgradeConfigs(); len(all) > 0 {
@@ -84,8 +86,9 @@ func AllowsUpgrades(actions ...*routev3.RouteAction) bool {
 	return false
 }
 
-// sparesWebSockets is the predicate that only Authorize uses, and only if it forwards the body.
-var sparesWebSockets = mustAny(onUpgrade(nil).MatcherList.Matchers[0].Predicate).Value
+// forwardsBodyMarker is the marshalled predicate that matches WebSocket requests. Only Authorize uses that predicate,
+// and only if it forwards the request body.
+var forwardsBodyMarker = mustAny(onUpgrade(nil).MatcherList.Matchers[0].Predicate).Value
 
-// ForwardsBody reports whether a marshalled route or filter contains an authorization that waits for the body.
-func ForwardsBody(config []byte) bool { return bytes.Contains(config, sparesWebSockets) }
+// ForwardsBody reports whether a marshalled route or filter contains an auth check that waits for the request body.
+func ForwardsBody(config []byte) bool { return bytes.Contains(config, forwardsBodyMarker) }

@@ -18,7 +18,8 @@ import (
 )
 
 // A patch is a marshalled Cluster with only the fields that one setting of a policy changes. It cannot simply be
-// appended to a cluster: protobuf would add its thresholds to the list, and merge 0.5 s into 5 s as 5.5 s.
+// appended to a cluster, because protobuf would append its circuit breaker thresholds to the existing list, and would
+// merge the durations 0.5 s and 5 s into 5.5 s.
 
 // MarshalPatch validates a patch as a part of a cluster, and marshals it.
 func MarshalPatch(patch *clusterv3.Cluster) ([]byte, error) {
@@ -36,15 +37,15 @@ func MarshalPatch(patch *clusterv3.Cluster) ([]byte, error) {
 	return b, err
 }
 
-// PatchOptions makes a patch set the idle timeout, the hash policy or the filters of HTTP. Tune validates them.
+// PatchOptions makes a patch set the idle timeout, the hash policy or the upstream HTTP filters. Tune validates them.
 func PatchOptions(patch *clusterv3.Cluster, http *httpv3.HttpProtocolOptions) error {
 	options := &anypb.Any{}
 	patch.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: options}
 	return anypb.MarshalFrom(options, http, proto.MarshalOptions{Deterministic: true})
 }
 
-// optionsOf returns the HTTP options of a cluster or a patch, nil = it has none.
-func optionsOf(c *clusterv3.Cluster) (*httpv3.HttpProtocolOptions, error) {
+// httpOptionsOf returns the HTTP options of a cluster or a patch, or nil if it has none.
+func httpOptionsOf(c *clusterv3.Cluster) (*httpv3.HttpProtocolOptions, error) {
 	packed := c.TypedExtensionProtocolOptions[httpOptionsName]
 	if packed == nil {
 		return nil, nil
@@ -65,10 +66,10 @@ func TuneBytes(cluster []byte, host string, patches [][]byte) ([]byte, error) {
 	return marshalPartial(&c)
 }
 
-// Tune applies patches of different settings to a cluster that already has its TLS. host is the Host header of health
-// checks, unless they or the cluster have a hostname.
+// Tune applies the patches of different settings to a cluster whose TLS is already configured. host is the Host header
+// for health checks, unless the check or the cluster has its own hostname.
 func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
-	http, err := optionsOf(c) // nil for streams
+	http, err := httpOptionsOf(c) // nil for an L4 cluster
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 			return err
 		}
 		if len(p.HealthChecks) > 0 {
-			http = setCheck(c, http, p.HealthChecks[0], host)
+			http = setHealthCheck(c, http, p.HealthChecks[0], host)
 		}
 	}
 	if http == nil {
@@ -91,8 +92,8 @@ func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 }
 
 func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clusterv3.Cluster) error {
-	more, err := optionsOf(p)
-	if err != nil || more != nil && http == nil { // streams have no requests to hash, or to wait for
+	more, err := httpOptionsOf(p)
+	if err != nil || more != nil && http == nil { // An L4 cluster has no requests to hash or to wait for.
 		return err
 	}
 	if hash := more.GetHashPolicy(); hash != nil {
@@ -106,7 +107,7 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	}
 	c.ConnectTimeout = cmp.Or(p.ConnectTimeout, c.ConnectTimeout)
 	c.UpstreamConnectionOptions = cmp.Or(p.UpstreamConnectionOptions, c.UpstreamConnectionOptions)
-	if p.LbConfig != nil || p.LbPolicy != clusterv3.Cluster_ROUND_ROBIN { // which is the zero value
+	if p.LbConfig != nil || p.LbPolicy != clusterv3.Cluster_ROUND_ROBIN { // ROUND_ROBIN is the zero value.
 		c.LbPolicy, c.LbConfig = p.LbPolicy, p.LbConfig
 	}
 	if p.OutlierDetection != nil {
@@ -114,31 +115,33 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 		avoidUnhealthy(c)
 	}
 	for _, limits := range p.GetCircuitBreakers().GetThresholds() {
-		own := c.CircuitBreakers.Thresholds[0] // it keeps its retry budget
+		own := c.CircuitBreakers.Thresholds[0] // Change it in place, to keep its retry budget.
 		own.MaxConnections = cmp.Or(limits.MaxConnections, own.MaxConnections)
 		own.MaxPendingRequests = cmp.Or(limits.MaxPendingRequests, own.MaxPendingRequests)
 		own.MaxRequests = cmp.Or(limits.MaxRequests, own.MaxRequests)
 		own.MaxRetries = cmp.Or(limits.MaxRetries, own.MaxRetries)
 	}
 	if p.TransportSocket != nil {
-		c.TransportSocket, err = beneath(p.TransportSocket, c.TransportSocket)
+		c.TransportSocket, err = wrapInProxySocket(p.TransportSocket, c.TransportSocket)
 	}
 	return err
 }
 
-// avoidUnhealthy makes Envoy avoid an unhealthy endpoint at once, and as long as any is healthy: by default it ignores
-// health if half of them fail. With none left it uses all, so new endpoints serve even before their first check.
+// avoidUnhealthy makes Envoy avoid an unhealthy endpoint at once, and for as long as any endpoint is healthy. By
+// default, Envoy ignores health if half of the endpoints fail. If no endpoint is healthy, Envoy uses them all, so new
+// endpoints serve even before their first check.
 func avoidUnhealthy(c *clusterv3.Cluster) {
 	c.CommonLbConfig = cmp.Or(c.CommonLbConfig, &clusterv3.Cluster_CommonLbConfig{})
 	c.CommonLbConfig.HealthyPanicThreshold = &typev3.Percent{Value: 1}
 	c.CommonLbConfig.UpdateMergeWindow = durationpb.New(0)
 }
 
-// setCheck gives a cluster a health check in the protocol of its endpoints. It returns the cluster's HTTP options,
-// which a stream gets only for a gRPC check. Envoy rejects that check with HTTP/1, so it only connects there.
-func setCheck(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, check *corev3.HealthCheck,
+// setHealthCheck gives a cluster a health check in the protocol of its endpoints. It returns the cluster's HTTP
+// options, which an L4 cluster gets only for a gRPC check. Envoy rejects a gRPC check on an HTTP/1 cluster, so that
+// cluster gets a TCP check instead.
+func setHealthCheck(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, check *corev3.HealthCheck,
 	host string) *httpv3.HttpProtocolOptions {
-	for _, group := range c.GetLoadAssignment().GetEndpoints() { // of a HostCluster
+	for _, group := range c.GetLoadAssignment().GetEndpoints() { // Only a HostCluster has a load assignment.
 		host = strings.TrimSuffix(group.LbEndpoints[0].GetEndpoint().GetAddress().GetSocketAddress().GetAddress(), ".")
 	}
 	web, grpc := check.GetHttpHealthCheck(), check.GetGrpcHealthCheck()
@@ -163,8 +166,8 @@ func setCheck(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, check *cor
 	return http
 }
 
-// ProxySocket returns a transport socket that begins each connection with a header of the PROXY protocol. Envoy then
-// has a pool for each connection of a client.
+// ProxySocket returns a transport socket that begins each connection with a PROXY protocol header. Envoy then keeps a
+// separate connection pool for each client connection.
 func ProxySocket(version corev3.ProxyProtocolConfig_Version) *corev3.TransportSocket {
 	return transportSocket("envoy.transport_sockets.upstream_proxy_protocol",
 		mustAny(&proxyv3.ProxyProtocolUpstreamTransport{Config: &corev3.ProxyProtocolConfig{Version: version},
@@ -175,8 +178,8 @@ func transportSocket(name string, config *anypb.Any) *corev3.TransportSocket {
 	return &corev3.TransportSocket{Name: name, ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}
 }
 
-// beneath returns a ProxySocket that carries another socket, nil = plaintext.
-func beneath(proxy, inner *corev3.TransportSocket) (*corev3.TransportSocket, error) {
+// wrapInProxySocket returns a copy of the ProxySocket proxy that wraps inner. A nil inner means plaintext.
+func wrapInProxySocket(proxy, inner *corev3.TransportSocket) (*corev3.TransportSocket, error) {
 	var config proxyv3.ProxyProtocolUpstreamTransport
 	if err := proxy.GetTypedConfig().UnmarshalTo(&config); err != nil {
 		return nil, fmt.Errorf("envoy: read the socket of a patch: %w", err)
@@ -186,7 +189,7 @@ func beneath(proxy, inner *corev3.TransportSocket) (*corev3.TransportSocket, err
 	return transportSocket(proxy.Name, packed), err
 }
 
-// StreamProxy applies the patch of a ProxySocket to one part of a stream cluster, after StreamTLS.
+// StreamProxy applies the patch of a ProxySocket to one backend (part) of an L4 cluster. Call it after StreamTLS.
 func StreamProxy(c *clusterv3.Cluster, part string, patch []byte) (err error) {
 	var p clusterv3.Cluster
 	if err := proto.Unmarshal(patch, &p); err != nil || p.TransportSocket == nil {
@@ -199,6 +202,6 @@ func StreamProxy(c *clusterv3.Cluster, part string, patch []byte) (err error) {
 			&clusterv3.Cluster_TransportSocketMatch{Name: part, Match: partOf(part)})
 	}
 	match := c.TransportSocketMatches[at]
-	match.TransportSocket, err = beneath(p.TransportSocket, match.TransportSocket)
+	match.TransportSocket, err = wrapInProxySocket(p.TransportSocket, match.TransportSocket)
 	return err
 }

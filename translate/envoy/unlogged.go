@@ -12,38 +12,40 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// A query may hold a token, a key or the code of a login. Any filter may answer before the policy that reads it has
-// run, so no filter can hide it. Logs and spans read the metadata of the virtual host instead.
+// A query string may hold a token, an API key or an OIDC authorization code. Any filter may answer before the policy
+// that reads the query has run, so no filter can hide it. Instead, logs and spans read the metadata of the virtual host
+// to decide whether to show the query.
 
-// The namespaces of a virtual host's metadata that hide all queries, and those with a parameter code.
-const hidesQueries, hidesCodes = "fleetgate.queries", "fleetgate.codes"
+// These namespaces in a virtual host's metadata hide queries. The first hides all queries, and the second hides only
+// the queries with a "code" parameter.
+const hideQueriesNamespace, hideCodesNamespace = "fleetgate.queries", "fleetgate.codes"
 
-// HideQueries returns the bytes to append to a marshalled VirtualHost, so that logs and spans show none of its queries,
-// or only none with the code of a login.
+// HideQueries returns the bytes to append to a marshalled VirtualHost so that logs and spans hide its queries. If all
+// is false, they hide only the queries with an authorization code.
 func HideQueries(all bool) []byte {
-	namespace := hidesCodes
+	namespace := hideCodesNamespace
 	if all {
-		namespace = hidesQueries
+		namespace = hideQueriesNamespace
 	}
 	const vhostMetadata = 24
 	return appendBytes(nil, vhostMetadata,
 		mustMarshal(&corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{namespace: {}}}))
 }
 
-// A pathCommand is a command of formats that yields the path with its query. Its twins are formats without the final
-// percent sign, so that a length can follow.
+// A pathCommand is a command of Envoy's format strings that yields the path with its query, together with two
+// replacements for it. The replacements lack the final percent sign, so that a maximum length can follow.
 type pathCommand struct {
-	written *regexp.Regexp // its group is the optional length
-	bare    string         // never shows the query
-	guarded string         // shows the query unless it may hold credentials
+	pattern   *regexp.Regexp // matches the command; its group is the optional maximum length
+	noQuery   string         // never shows the query
+	safeQuery string         // shows the query unless it may hold credentials
 }
 
-// newPathCommand takes the path as an expression of CEL, and as a source of the command PATH. The guarded expression
-// fails if the query must be hidden, and also if no virtual host is known. After 421, a client sends the same URL to a
-// host that may have a policy.
+// newPathCommand returns a pathCommand. expr names the path in CEL, and source names it for the PATH command. The CEL
+// expression in safeQuery fails, and so falls back to the path alone, if the query must be hidden or no virtual host is
+// known. It also fails for status 421, because the client then sends the same URL to a host that may have a policy.
 func newPathCommand(written, expr, source string) pathCommand {
 	const metadata = "xds.virtual_host_metadata.filter_metadata"
-	const hidden = "'" + hidesQueries + "' in " + metadata + " || '" + hidesCodes + "' in " + metadata +
+	const hidden = "'" + hideQueriesNamespace + "' in " + metadata + " || '" + hideCodesNamespace + "' in " + metadata +
 		" && request.query.contains('code=') || response.code == 421"
 	return pathCommand{regexp.MustCompile(`^%(?:` + written + `)(:[0-9]+)?%$`), "%PATH(NQ:" + source + ")",
 		`%COALESCE({"operators":[{"command":"CEL","param":"` + hidden + " ? request.headers[''] : " + expr + `"},` +
@@ -57,25 +59,27 @@ var (
 	currentPath = newPathCommand(`(?:REQ|REQUEST_HEADER)\((?i::path)\)`, "request.path", "PATH")
 )
 
-// withoutQuery replaces the commands of a format that show the query, for all requests or only where it must be hidden.
+// withoutQuery replaces the commands in a format string that show the query. If always is set, the result hides the
+// query of every request, and otherwise only the queries that must be hidden.
 func withoutQuery(format string, always bool) string {
-	return nextCommand.ReplaceAllStringFunc(format, func(command string) string {
+	return commandOrEscape.ReplaceAllStringFunc(format, func(command string) string {
 		for _, c := range []pathCommand{originalPath, currentPath} {
-			switch found := c.written.FindStringSubmatch(command); {
+			switch found := c.pattern.FindStringSubmatch(command); {
 			case found != nil && always:
-				return c.bare + found[1] + "%"
+				return c.noQuery + found[1] + "%"
 			case found != nil:
-				return c.guarded + found[1] + "%"
+				return c.safeQuery + found[1] + "%"
 			}
 		}
 		return command
 	})
 }
 
-// nextCommand finds every command and escaped percent sign, so that the end of one is not taken for a beginning.
-var nextCommand = regexp.MustCompile(`%%|` + strings.TrimPrefix(command.String(), "^"))
+// commandOrEscape matches every command and every escaped percent sign, so that the % that ends one command is not
+// mistaken for the start of another.
+var commandOrEscape = regexp.MustCompile(`%%|` + strings.TrimPrefix(command.String(), "^"))
 
-// withoutQuery returns an HTTP log whose format and fields have passed the function of that name.
+// withoutQuery returns a copy of an HTTP log with the function withoutQuery applied to its format and fields.
 func (l AccessLog) withoutQuery(always bool) AccessLog {
 	if l.Format == "" {
 		l.Format = accessFormat
@@ -95,8 +99,8 @@ func (l AccessLog) showsQuery() bool {
 	return l.Format == "" || l.withoutQuery(true).Format != l.Format
 }
 
-// requestLogs returns the loggers of an HTTP connection manager. Requests without a query have a logger of their own,
-// which spares them the expression.
+// requestLogs returns the loggers of an HTTP connection manager. Requests without a query have their own logger, so
+// they do not pay for the CEL expression.
 func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	plain, err := accessLogs(l, accessFormat)
 	if len(plain) == 0 || !l.HidesQueries || !l.showsQuery() {
@@ -106,25 +110,26 @@ func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain[0].Filter, guarded[0].Filter = hasQuery(false), hasQuery(true)
+	plain[0].Filter, guarded[0].Filter = queryFilter(false), queryFilter(true)
 	return append(plain, guarded...), nil
 }
 
-func hasQuery(want bool) *accesslogv3.AccessLogFilter {
+func queryFilter(want bool) *accesslogv3.AccessLogFilter {
 	m := header(":path", &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "?"}})
 	m.InvertMatch, m.TreatMissingHeaderAsEmpty = !want, true
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{
 		HeaderFilter: &accesslogv3.HeaderFilter{Header: m}}}
 }
 
-// urlAttribute is the attribute in which Envoy gives a span the URL, with at most 256 bytes of the path.
+// urlAttribute is the span attribute in which Envoy records the URL, with at most 256 bytes of the path.
 const urlAttribute = "http.url"
 
-// attributes returns those of each span, with one that replaces Envoy's own URL. Only sampled spans evaluate them.
+// attributes returns the attributes of each span. If queries are hidden, it adds an attribute that replaces Envoy's own
+// URL. Only sampled spans evaluate the attributes.
 func (t *Tracing) attributes() []Attribute {
 	if !t.HidesQueries || slices.ContainsFunc(t.Attributes, func(a Attribute) bool { return a.Name == urlAttribute }) {
 		return t.Attributes
 	}
 	return append(slices.Clip(t.Attributes), Attribute{Name: urlAttribute,
-		Format: "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%" + originalPath.guarded + ":256%"})
+		Format: "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%" + originalPath.safeQuery + ":256%"})
 }

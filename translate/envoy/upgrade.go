@@ -9,26 +9,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// websocket is the protocol that requests of all routes may be upgraded to.
+// websocket is the upgrade protocol that all routes allow.
 const websocket = oneform.WebSocket
 
-// Upgrades are the other protocols that a route may allow. Their first letters differ from each other and from
-// websocket's: see ignoredUpgrades. A change of them changes every HTTP listener.
+// Upgrades lists the upgrade protocols besides WebSocket that a route may allow. Their first letters must differ from
+// each other and from the first letter of websocket: see ignoredUpgrades. Changing the list changes every HTTP
+// listener.
 var Upgrades = []string{"SPDY/3.1", "tailscale-control-protocol", "DERP"}
 
-// IgnoreUpgrades makes a connection manager ignore offers of Upgrades too. A route cannot do that: Envoy decides before
-// it has one, because it reads what follows an offer as raw bytes.
+// IgnoreUpgrades makes a connection manager also ignore requests to upgrade to the protocols in Upgrades. A route
+// cannot do that: Envoy decides before it has chosen a route, because it reads the data after an upgrade request as raw
+// bytes.
 func IgnoreUpgrades(m *hcmv3.HttpConnectionManager) {
 	m.HttpProtocolOptions.IgnoreHttp_11Upgrade = ignoredUpgrades(nil)
 }
 
-// ignoredUpgrades matches the offers to upgrade that Envoy removes from requests before it chooses a route: all but
-// websocket and those that are passed. A server may ignore such an offer (RFC 9110 7.8), but Envoy would answer 403.
-// Apache's HttpClient, and with it every Spring application, offers an upgrade to TLS.
+// ignoredUpgrades matches the upgrade offers that Envoy removes from requests before it chooses a route: all protocols
+// except websocket and the protocols in passed. A server may ignore an upgrade offer (RFC 9110, section 7.8), but Envoy
+// would answer 403. Apache's HttpClient, and with it every Spring application, offers an upgrade to TLS.
 //
-// RE2 has no negation, hence one alternative for each length of a common prefix. They form a single expression, because
-// each one costs 3 KiB in every connection manager. Of those that are passed, it tests only two letters: their whole
-// names would cost 19 KiB.
+// RE2 has no negation, so the pattern has one alternative for each length of a common prefix. The alternatives form a
+// single expression, because each expression costs 3 KiB in every connection manager. For the protocols in passed, the
+// pattern tests only the first two letters, because their whole names would cost 19 KiB.
 func ignoredUpgrades(passed []string) []*matcherv3.StringMatcher {
 	rest := "."
 	for i := len(websocket) - 1; i > 0; i-- {

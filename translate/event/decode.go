@@ -13,25 +13,26 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// An API server accepts values that the Go types cannot hold, such as an integer beyond int32, and quantities whose
-// arithmetic takes hours, such as 1e-999999999. So the objects of users become typed values only through Decode.
+// An API server accepts values that the Go types cannot hold, such as an integer beyond int32. It also accepts
+// quantities whose arithmetic takes hours, such as 1e-999999999. So users' objects must be converted to typed values
+// only through Decode.
 
-// maxQuantity is the length of the longest quantity, as JSON.
-const maxQuantity = 128
+// maxQuantityLength is the maximum length of a quantity in JSON.
+const maxQuantityLength = 128
 
 // hugeExponent matches an exponent of four digits or more. The cost of a quantity grows with the value of its exponent.
 var hugeExponent = regexp.MustCompile(`[eE][+-]?0*[1-9][0-9]{3}`)
 
-var decoding = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false),
+var decodeOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false),
 	jsonv2.WithUnmarshalers(jsonv2.UnmarshalFunc(func(text []byte, q *resource.Quantity) error {
-		if len(text) > maxQuantity || hugeExponent.Match(text) {
+		if len(text) > maxQuantityLength || hugeExponent.Match(text) {
 			return resource.ErrNumeric
 		}
 		return q.UnmarshalJSON(text)
 	})))
 
-// A FieldError is the error of Decode for a value that its field cannot hold. It does not quote the value, which may be
-// secret.
+// A FieldError is the error that Decode returns for a value that its field cannot hold. It does not quote the value,
+// which may be secret.
 type FieldError struct {
 	Field string // such as spec.rules[0].filters[1].cors.maxAge
 	Want  string // what the field can hold, such as "a string"
@@ -42,15 +43,15 @@ func (e *FieldError) Error() string {
 	return fmt.Sprintf("the value of %s is not %s", e.Field, e.Want)
 }
 
-// Decode decodes the JSON of an object, or of a part or a list of objects, in a time that is proportional to its size.
-// It ignores unknown fields. After an error, into is partly filled.
+// Decode decodes the JSON of an object, of a part of an object, or of a list of objects. It takes time proportional to
+// the size of the input, and ignores unknown fields. After an error, into is partly filled.
 func Decode(text []byte, into any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("decoding panicked, which is a bug: %v", p)
 		}
 	}()
-	err = jsonv2.Unmarshal(text, into, decoding)
+	err = jsonv2.Unmarshal(text, into, decodeOptions)
 	wrong, ok := errors.AsType[*jsonv2.SemanticError](err)
 	if !ok || wrong.GoType == nil || wrong.JSONPointer == "" {
 		return err
@@ -63,11 +64,11 @@ func Decode(text []byte, into any) (err error) {
 			field.WriteString("." + part)
 		}
 	}
-	return &FieldError{strings.TrimPrefix(field.String(), "."), describe(wrong.GoType)}
+	return &FieldError{strings.TrimPrefix(field.String(), "."), describeType(wrong.GoType)}
 }
 
-// describe returns the values of a type in words.
-func describe(t reflect.Type) string {
+// describeType describes in words the values that a type can hold.
+func describeType(t reflect.Type) string {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -88,12 +89,12 @@ func describe(t reflect.Type) string {
 	return "a " + t.Kind().String()
 }
 
-// AnnotationUnreadable marks a stand-in: what a source delivers in place of an object that exists, but that Decode
-// fails for or that has lost a field. A stand-in has only the metadata, the status and a policy's targets. The value
-// says what is wrong, and what to do.
+// AnnotationUnreadable marks a placeholder. A source delivers a placeholder instead of an object that exists, but that
+// Decode cannot decode or that has lost a field. A placeholder has only the metadata, the status and a policy's
+// targets. The annotation's value says what is wrong, and what to do.
 const AnnotationUnreadable = "fleetgate.io/unreadable"
 
-// Unreadable returns why the object of an event is only a stand-in, or "" if it is none.
+// Unreadable returns why the object of an event is only a placeholder, or "" if it is the real object.
 func (e Event) Unreadable() string {
 	switch {
 	case e.Object != nil:

@@ -22,12 +22,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// requirements maps the fields of an AccessPolicy to what a probe cannot tell about them.
-var requirements = map[string]Requirement{"authentication": Credentials, "claims": Claims, "rateLimits": WithinLimits}
+// requirementByField maps the fields of an AccessPolicy that a probe cannot evaluate to the Requirement that they add.
+var requirementByField = map[string]Requirement{"authentication": Credentials, "claims": Claims,
+	"rateLimits": WithinLimits}
 
-// pass follows the probe through the AccessPolicies among some policies. It returns why one refuses the request or
-// the client's address, "" = none does, or that depends on what is unknown. q is empty for streams.
-func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
+// checkPolicies follows the probe through the AccessPolicies in policies. It returns why a policy denies the request or
+// the client's address. It returns "" if no policy does, or if the result depends on unknown facts. q is empty for L4
+// routes.
+func (t *trace) checkPolicies(policies []assemble.Applied, q Request) (refusal string) {
 	for _, a := range policies {
 		if a.Guard == nil || a.ReplacedBy != nil {
 			continue
@@ -38,16 +40,16 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 		for _, name := range a.Forged {
 			delete(q.Header, name)
 		}
-		t.try(a, q)
+		t.noteReportOnlyResult(a, q)
 		switch ranges := a.Guard.Addresses; {
 		case ranges == nil || len(ranges.Allow)+len(ranges.Deny) == 0:
 		case !t.client.IsValid():
-			t.require(AllowedAddress)
-		case !admits(ranges, t.client):
+			t.addRequirement(AllowedAddress)
+		case !allowsAddress(ranges, t.client):
 			return policyOf(a).String() + " does not allow the address " + t.client.String()
 		}
-		if !t.streams {
-			refusal = t.passRequest(a, q)
+		if !t.isL4 {
+			refusal = t.checkRequest(a, q)
 			if refusal != "" {
 				// A client whose address is not allowed gets the same answer.
 				t.answer.Requires = slices.DeleteFunc(t.answer.Requires, func(r Requirement) bool {
@@ -60,36 +62,36 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 	return ""
 }
 
-// passRequest follows a request through the login, the rules and the limits of a policy.
-func (t *trace) passRequest(a assemble.Applied, q Request) (refusal string) {
-	anonymous := t.judge(q, false).decide(a.Guard.Anonymous) == yes
+// checkRequest follows a request through a policy's authentication, rules and rate limits.
+func (t *trace) checkRequest(a assemble.Applied, q Request) (refusal string) {
+	anonymous := t.newEvaluator(q, false).evalMarshalled(a.Guard.Anonymous) == yes
 	if h := a.Guard.Headers; h != nil && !a.Guard.Reports {
-		t.forget(q, headerplan.OfPolicy("", h).Identities())
+		t.dropHeaders(q, headerplan.PolicyCheck("", h).IdentityHeaders())
 		if !anonymous {
-			t.forget(q, h.Removes)
-			t.vouched = append(t.vouched, h.Sets...)
+			t.dropHeaders(q, h.Removes)
+			t.authHeaders = append(t.authHeaders, h.Sets...)
 		}
 	}
-	counts := func(l record.AccessRule) bool { return t.judge(q, anonymous).decide(l.When) != no }
+	counts := func(l record.AccessRule) bool { return t.newEvaluator(q, anonymous).evalMarshalled(l.When) != no }
 	limited := len(a.Guard.Limits) == 0 || slices.ContainsFunc(a.Guard.Limits, counts)
 	for _, s := range a.Settings {
-		r, ok := requirements[s.Field[:strings.IndexAny(s.Field+".", ".[")]]
+		r, ok := requirementByField[s.Field[:strings.IndexAny(s.Field+".", ".[")]]
 		if ok && (r == WithinLimits && limited || r != WithinLimits && !anonymous) {
-			t.require(r)
+			t.addRequirement(r)
 		}
 	}
-	return t.passRules(a, t.judge(q, anonymous))
+	return t.checkRules(a, t.newEvaluator(q, anonymous))
 }
 
-// forget removes headers from a request, whoever has set them.
-func (t *trace) forget(q Request, names []string) {
+// dropHeaders removes headers from a request, whether the client or an auth check has set them.
+func (t *trace) dropHeaders(q Request, names []string) {
 	for _, name := range names {
 		delete(q.Header, name)
 	}
-	t.vouched = slices.DeleteFunc(t.vouched, func(name string) bool { return slices.Contains(names, name) })
+	t.authHeaders = slices.DeleteFunc(t.authHeaders, func(name string) bool { return slices.Contains(names, name) })
 }
 
-func admits(ranges *record.Addresses, client netip.Addr) bool {
+func allowsAddress(ranges *record.Addresses, client netip.Addr) bool {
 	contains := func(p netip.Prefix) bool { return p.Contains(client) }
 	if client == oneform.UnknownClient && len(ranges.Deny) > 0 {
 		return false
@@ -98,9 +100,9 @@ func admits(ranges *record.Addresses, client netip.Addr) bool {
 		!slices.ContainsFunc(ranges.Deny, contains)
 }
 
-// clientOf returns the address that a connection manager takes for the client's, or the zero value if that is unknown.
-// forwarded is the header X-Forwarded-For as it arrives.
-func (p Probe) clientOf(m *hcmv3.HttpConnectionManager, forwarded string) netip.Addr {
+// clientAddress returns the address that a connection manager takes as the client's address, or the zero value if it is
+// unknown. forwarded is the X-Forwarded-For header as it arrives.
+func (p Probe) clientAddress(m *hcmv3.HttpConnectionManager, forwarded string) netip.Addr {
 	entries := strings.Split(forwarded, ",")
 	if len(m.OriginalIpDetectionExtensions) > 0 && forwarded != "" {
 		config := unpack[xffv3.XffConfig](m.OriginalIpDetectionExtensions[0].TypedConfig)
@@ -114,7 +116,7 @@ func (p Probe) clientOf(m *hcmv3.HttpConnectionManager, forwarded string) netip.
 	return p.From
 }
 
-// lastUntrusted returns the last entry of X-Forwarded-For outside some ranges, or else the first one.
+// lastUntrusted returns the last entry of X-Forwarded-For that is outside the trusted ranges, or else the first entry.
 func lastUntrusted(entries []string, trusted []*corev3.CidrRange) netip.Addr {
 	client := oneform.UnknownClient
 	for _, text := range slices.Backward(entries) {
@@ -134,35 +136,38 @@ func lastUntrusted(entries []string, trusted []*corev3.CidrRange) netip.Addr {
 	return client
 }
 
-// hostPolicies returns the policies of the listener that gets the probe. domain is that of its virtual host.
+// hostPolicies returns the policies of the listener that receives the probe. domain is the domain of the matching
+// virtual host.
 func (t *trace) hostPolicies(domain string) assemble.HostPolicies {
-	if t.secure() {
+	if t.usesTLS() {
 		domain = t.serverName()
 	}
 	port, _ := strconv.ParseInt(t.port(), 10, 32)
 	return t.state.HostPolicies(t.gateway, int32(port), t.URL.Scheme == "udp", domain)
 }
 
-// isForeign reports whether a route answers for the hosts of other listeners. No filter runs before such a route.
-func isForeign(r *routev3.Route) bool {
+// isForOtherListener reports whether a route answers requests for the hosts of other listeners. No filter runs before
+// this kind of route.
+func isForOtherListener(r *routev3.Route) bool {
 	return r.GetDirectResponse().GetStatus() == 421 && !strings.Contains(r.Name, "Route/") ||
 		resource.IsDirectory(r.GetRoute().GetCluster())
 }
 
-// passHost follows a request through the policies and the filters of its listener, and returns why they refuse it.
-func (t *trace) passHost(host assemble.HostPolicies, q Request) (refusal string) {
-	refusal = t.pass(host.Applied, q)
+// checkHostPolicies follows a request through the policies and filters of its listener. It returns why they deny the
+// request, or "" if they do not.
+func (t *trace) checkHostPolicies(host assemble.HostPolicies, q Request) (refusal string) {
+	refusal = t.checkPolicies(host.Applied, q)
 	if refusal == "" && host.Filters {
-		t.vouched, t.answer.Vouched = append(t.vouched, host.Vouched...), host.Vouched
-		t.require(Authorization)
-		t.note("headers that the listener's filters set may lead to another route")
+		t.authHeaders, t.answer.Vouched = append(t.authHeaders, host.Vouched...), host.Vouched
+		t.addRequirement(Authorization)
+		t.addNote("headers that the listener's filters set may lead to another route")
 	}
 	return refusal
 }
 
-// tooLarge returns why the declared length of a request for a route is refused, "" = it is not. The most specific
+// whyBodyTooLarge returns why a route rejects the Content-Length of a request, or "" if it does not. The most specific
 // policy with a limit decides.
-func tooLarge(policies []assemble.Applied, r *routev3.Route, q Request) (why string) {
+func whyBodyTooLarge(policies []assemble.Applied, r *routev3.Route, q Request) (why string) {
 	length, err := strconv.ParseUint(q.Header["content-length"], 10, 63)
 	if err != nil {
 		return ""
@@ -172,7 +177,7 @@ func tooLarge(policies []assemble.Applied, r *routev3.Route, q Request) (why str
 			if s.Field != "maxRequestBody" {
 				continue
 			}
-			slot := r.TypedPerFilterConfig[envoy.BodySlot] // A route has its settings in its matches.
+			slot := r.TypedPerFilterConfig[envoy.BodySlot] // A route's record stores its settings in its Envoy routes.
 			if config := new(anypb.Any); len(s.Config) > 0 && proto.Unmarshal(s.Config, config) == nil {
 				slot = config
 			}

@@ -17,34 +17,34 @@ import (
 type Probe struct {
 	URL    *url.URL // its scheme is http, https, tls, tcp or udp
 	Method string
-	Header []string   // Name: value
-	From   netip.Addr // the client's address; the zero value is one that the Gateway does not trust
+	Header []string   // each in the form "Name: value"
+	From   netip.Addr // the client's address; the zero value stands for an address that the Gateway does not trust
 }
 
-// Answer is what the Envoys of one Gateway do with a Probe.
+// Answer describes what the Envoys of one Gateway do with a Probe.
 type Answer struct {
-	Listens  bool           // the Gateway has the port
-	Listener string         // "" = unknown, or the listeners of the port share one filter chain
-	Hostname string         // the most specific one that matches
-	Route    string         // Kind namespace/name, rule N, match N; "" = no route is involved
-	Object   record.Object  // the kind, the namespace and the name in Route
-	Rule     int            // the rule in Route, 0 for a connection
-	Taken    *routev3.Route // what Route was compiled to; nil for a connection
+	Listens  bool           // the Gateway has a listener on the port
+	Listener string         // empty if unknown, or if the listeners of the port share one filter chain
+	Hostname string         // the most specific hostname that matches
+	Route    string         // "Kind namespace/name, rule N, match N"; empty if no route is involved
+	Object   record.Object  // the kind, namespace and name of the object in Route
+	Rule     int            // index of the rule in Route; 0 for an L4 route
+	Taken    *routev3.Route // the Envoy route that Route was compiled to; nil for an L4 route
 	Others   []string
 	Outcomes []Outcome
 	Requires []Requirement
-	// Authorizers identifies the settings of the rule's ExternalAuth filters, "" = it has none.
+	// Authorizers identifies the settings of the rule's ExternalAuth filters. It is empty if the rule has none.
 	Authorizers string
 	Policies    []Policy   // ordered from the Gateway to the rule, followed by the backends' policies
 	Selectors   []Selector // in the order of Policies
-	// Enforced has the records of the enforced AccessPolicies among Policies, in their order.
+	// Enforced holds the records of the enforced AccessPolicies in Policies, in the same order.
 	Enforced []assemble.Applied
 	Vouched  []string // the headers that the listener's own filters may set
 	Notes    []string
 	Index    uint64 // highest log index of the resources that the answer is based on
 }
 
-// Action is what Envoy does.
+// Action says what Envoy does with a request or a connection.
 type Action string
 
 // The values of Action.
@@ -59,13 +59,14 @@ const (
 type Outcome struct {
 	Action  Action  `json:"action"`
 	Percent float64 `json:"percent"`
-	// Backend is also set for Respond and Close, if the reason is that it cannot be used.
+	// Backend is also set for Respond and Close, if the reason is that the backend cannot be used.
 	Backend  *Backend `json:"backend,omitempty"`
 	Status   int      `json:"status,omitempty"`
 	Location string   `json:"location,omitempty"`
 	Reason   string   `json:"reason,omitempty"`
 	Body     string   `json:"body,omitempty"` // first 200 bytes of a fixed response
-	// Host and Path, with the query, are what the backend gets, if that is not what the client sent.
+	// Host and Path are the values that the backend receives, if they differ from the client's. Path includes the
+	// query.
 	Host string `json:"host,omitempty"`
 	Path string `json:"path,omitempty"`
 }
@@ -79,7 +80,7 @@ type Backend struct {
 	Endpoints int    `json:"endpoints"` // number of ready endpoints; a DNS name counts as one
 }
 
-// Requirement is something that the outcomes depend on, and that a Probe cannot tell.
+// Requirement is a condition that the outcomes depend on, and that a Probe cannot evaluate.
 type Requirement string
 
 // The values of Requirement.
@@ -93,7 +94,7 @@ const (
 	WithinLimits      Requirement = "WithinLimits"
 )
 
-var conditions = map[Requirement]string{
+var requirementTexts = map[Requirement]string{
 	ProxyProtocol:     "the connection begins with a PROXY header",
 	ClientCertificate: "the client has a trusted certificate",
 	Authorization:     "external authorization allows it",
@@ -103,10 +104,10 @@ var conditions = map[Requirement]string{
 	WithinLimits:      "no rate limit is reached",
 }
 
-const fromHint = " (--from sets it)"
+const fromFlagHint = " (--from sets it)"
 
 // String describes the outcomes in words.
-func (a Answer) String() string { return a.describe(fromHint) }
+func (a Answer) String() string { return a.describe(fromFlagHint) }
 
 // WithoutHints is like String, but does not mention the flags of `fleetgate explain`.
 func (a Answer) WithoutHints() string { return a.describe("") }
@@ -121,15 +122,15 @@ func (a Answer) describe(addressHint string) string {
 		}
 	}
 	if len(a.Requires) > 0 {
-		parts = append(parts, onlyIf(a.Requires, addressHint))
+		parts = append(parts, describeRequirements(a.Requires, addressHint))
 	}
 	return strings.Join(parts, "; ")
 }
 
-func onlyIf(requires []Requirement, addressHint string) string {
+func describeRequirements(requires []Requirement, addressHint string) string {
 	var provided []string
 	for _, r := range requires {
-		text := conditions[r]
+		text := requirementTexts[r]
 		if r == AllowedAddress {
 			text += addressHint
 		}

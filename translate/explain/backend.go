@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// forward concludes what becomes of the requests that a route sends to its clusters.
-func (t *trace) forward(percent float64, r *routev3.Route, q Request) {
+// traceForward adds the outcomes of the requests that a route sends to its clusters.
+func (t *trace) traceForward(percent float64, r *routev3.Route, q Request) {
 	action, total := r.GetRoute(), 0.0
 	clusters := action.GetWeightedClusters().GetClusters()
 	if len(clusters) == 0 {
@@ -28,39 +28,39 @@ func (t *trace) forward(percent float64, r *routev3.Route, q Request) {
 	for _, c := range clusters {
 		total += float64(c.Weight.GetValue())
 	}
-	q.Path = rewrite(action.RegexRewrite, q.Path)
+	q.Path = rewritePath(action.RegexRewrite, q.Path)
 	for _, c := range clusters {
-		o := t.reach(c.Name, r)
+		o := t.clusterOutcome(c.Name, r)
 		if o.Action == Forward {
 			o.Host = cmp.Or(c.GetHostRewriteLiteral(), action.GetHostRewriteLiteral())
 			if q.Path != cmp.Or(t.URL.EscapedPath(), "/") {
 				o.Path = q.target()
 			}
 		}
-		t.conclude(percent*float64(c.Weight.GetValue())/total, o)
+		t.addOutcome(percent*float64(c.Weight.GetValue())/total, o)
 	}
 }
 
-// reach returns what becomes of a request that a route sends to a cluster.
-func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
+// clusterOutcome returns the outcome of a request that a route sends to a cluster.
+func (t *trace) clusterOutcome(cluster string, r *routev3.Route) Outcome {
 	missing := Outcome{Action: Respond, Status: 500}
 	if r.GetRoute().ClusterNotFoundResponseCode == routev3.RouteAction_SERVICE_UNAVAILABLE {
 		missing.Status = 503
 	}
-	k := once(t, cluster, func() record.Key { k, _ := backendKey(cluster); return k })
+	k := memoize(t, cluster, func() record.Key { k, _ := backendKey(cluster); return k })
 	if k.Name == "" {
 		from, _ := t.originOf(r)
 		missing.Reason = t.ruleProblem(from.key, from.rule)
 		return missing
 	}
-	t.showBackend(k)
+	t.addBackendPolicies(k)
 	groups, _, exists := t.endpoints(cluster)
 	if !exists {
 		missing.Backend, missing.Reason = backendOf(k), t.backendProblem(k, "does not exist, or cannot be used")
 		return missing
 	}
 	b := backendOf(k)
-	b.Endpoints = ready(groups)
+	b.Endpoints = countReady(groups)
 	if b.Endpoints == 0 {
 		return Outcome{Action: Respond, Status: 503, Backend: b, Reason: t.backendProblem(k, "has no ready endpoint")}
 	}
@@ -78,15 +78,15 @@ func backendKey(cluster string) (record.Key, bool) {
 	return k, true
 }
 
-// stream concludes what becomes of the connections or datagrams that are sent to the cluster of a listener. Its
-// endpoints have one group for each backend of the route that is served.
-func (t *trace) stream(cluster string) {
-	t.streams = true
+// traceL4 adds the outcomes of the connections or datagrams that an L4 listener sends to its cluster. The cluster has
+// one endpoint group for each backend of the served route.
+func (t *trace) traceL4(cluster string) {
+	t.isL4 = true
 	host := t.hostPolicies("")
-	host.Applied = append(t.streamGlobals(t.URL.Scheme == "udp"), host.Applied...)
-	t.show(host.Applied)
-	if why := cmp.Or(host.Closed, t.pass(host.Applied, Request{})); why != "" {
-		t.refuse(why)
+	host.Applied = append(t.l4GlobalPolicies(t.URL.Scheme == "udp"), host.Applied...)
+	t.addPolicies(host.Applied)
+	if why := cmp.Or(host.Closed, t.checkPolicies(host.Applied, Request{})); why != "" {
+		t.closeConnection(why)
 		return
 	}
 	groups, parts, _ := t.endpoints(cluster)
@@ -99,15 +99,15 @@ func (t *trace) stream(cluster string) {
 	served, _ := t.state.InEffect(t.fleet, key)
 	route, ok := served.Value.(*record.Route)
 	if !ok {
-		t.refuse("no route matches")
+		t.closeConnection("no route matches")
 		return
 	}
 	t.answer.Route, t.answer.Object = routeName(key), routeObject(key)
-	t.noteVersion(key)
+	t.noteStaleVersion(key)
 	own := t.rulePolicies(key, 0)
-	t.show(own)
-	if why := t.pass(own, Request{}); why != "" {
-		t.refuse(why)
+	t.addPolicies(own)
+	if why := t.checkPolicies(own, Request{}); why != "" {
+		t.closeConnection(why)
 		return
 	}
 	total := 0.0
@@ -117,24 +117,24 @@ func (t *trace) stream(cluster string) {
 		}
 	}
 	if total == 0 || served.Degraded {
-		t.refuse(t.ruleProblem(key, 0))
+		t.closeConnection(t.ruleProblem(key, 0))
 		return
 	}
 	for i, rule := range route.Rules {
 		for _, share := range rule.Stream {
 			o := Outcome{Action: Close, Reason: t.ruleProblem(key, i)}
 			if share.Backend != nil {
-				o = t.reachStream(*share.Backend, groups)
+				o = t.l4BackendOutcome(*share.Backend, groups)
 			}
-			t.conclude(100*float64(share.Weight)/total, o)
+			t.addOutcome(100*float64(share.Weight)/total, o)
 		}
 	}
 }
 
-func (t *trace) reachStream(k record.Key, groups []*endpointv3.LocalityLbEndpoints) Outcome {
-	t.showBackend(k)
+func (t *trace) l4BackendOutcome(k record.Key, groups []*endpointv3.LocalityLbEndpoints) Outcome {
+	t.addBackendPolicies(k)
 	b := backendOf(k)
-	b.Endpoints = ready(slices.DeleteFunc(slices.Clone(groups),
+	b.Endpoints = countReady(slices.DeleteFunc(slices.Clone(groups),
 		func(g *endpointv3.LocalityLbEndpoints) bool { return g.Locality.GetZone() != record.ClusterName(k) }))
 	if b.Endpoints == 0 {
 		return Outcome{Action: Close, Backend: b, Reason: t.backendProblem(k, "has no ready endpoint")}
@@ -142,19 +142,19 @@ func (t *trace) reachStream(k record.Key, groups []*endpointv3.LocalityLbEndpoin
 	return Outcome{Action: Forward, Backend: b}
 }
 
-// endpoints returns the endpoints of a cluster and the records that they are from. It returns false if the fleet does
+// endpoints returns the endpoints of a cluster and the records that they come from. It returns false if the fleet does
 // not have the cluster.
 func (t *trace) endpoints(name string) ([]*endpointv3.LocalityLbEndpoints, resource.Parts, bool) {
-	cluster, r, exists := load[clusterv3.Cluster](t, resource.Cluster, name)
+	cluster, r, exists := loadResource[clusterv3.Cluster](t, resource.Cluster, name)
 	assignment := cluster.LoadAssignment
 	if exists && assignment == nil {
-		assignment, r, _ = load[endpointv3.ClusterLoadAssignment](t, resource.Endpoints, name)
+		assignment, r, _ = loadResource[endpointv3.ClusterLoadAssignment](t, resource.Endpoints, name)
 	}
 	return assignment.GetEndpoints(), r.Parts, exists
 }
 
-// ready counts the endpoints that receive traffic.
-func ready(groups []*endpointv3.LocalityLbEndpoints) (n int) {
+// countReady counts the endpoints that receive traffic.
+func countReady(groups []*endpointv3.LocalityLbEndpoints) (n int) {
 	for _, g := range groups {
 		for _, e := range g.LbEndpoints {
 			if e.HealthStatus == corev3.HealthStatus_UNKNOWN || e.HealthStatus == corev3.HealthStatus_HEALTHY {
@@ -179,10 +179,10 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 			}
 		}
 		for _, a := range route.Policies {
-			if slices.Contains(a.Rules, rule) && slices.ContainsFunc(a.Settings, responds) {
+			if slices.Contains(a.Rules, rule) && slices.ContainsFunc(a.Settings, isFixedResponse) {
 				messages = append(messages, "RouteFilter "+a.Policy.Name+" has a fixed response")
 			}
-			if slices.Contains(a.Rules, rule) && a.Enforces() && a.Guard.ReadsAddress() && t.lacksAddresses() {
+			if slices.Contains(a.Rules, rule) && a.Enforces() && a.Guard.ReadsAddress() && t.lacksClientIPs() {
 				messages = append(messages, "AccessPolicy "+a.Policy.Name+" depends on the client's address, but the "+
 					"Gateway's parameters are invalid")
 			}
@@ -191,20 +191,20 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 	if len(messages) > 0 {
 		return strings.Join(messages, "; ")
 	}
-	return cmp.Or(t.whyClosed(k), "the rule has no backend with a weight above 0")
+	return cmp.Or(t.whyNotServed(k), "the rule has no backend with a weight above 0")
 }
 
-// lacksAddresses reports whether the Gateway does not know the addresses of its clients.
-func (t *trace) lacksAddresses() bool {
+// lacksClientIPs reports whether the Gateway does not know the addresses of its clients.
+func (t *trace) lacksClientIPs() bool {
 	served, _ := t.state.InEffect(t.fleet, t.gateway)
 	g, ok := served.Value.(*record.Gateway)
 	return ok && slices.ContainsFunc(g.Problems,
 		func(p record.Problem) bool { return p.Reason == record.ReasonAddressesUnknown })
 }
 
-// whyClosed returns why the Gateway does not serve a route, "" = it does.
-func (t *trace) whyClosed(k record.Key) string {
-	return once(t, [2]record.Key{t.gateway, k}, func() string {
+// whyNotServed returns why the Gateway does not serve a route, or "" if it serves the route.
+func (t *trace) whyNotServed(k record.Key) string {
+	return memoize(t, [2]record.Key{t.gateway, k}, func() string {
 		status, _ := t.state.RouteStatus(k)
 		for _, p := range status.Parents {
 			if p.Fleet == t.fleet && p.Closed != "" {
@@ -215,7 +215,8 @@ func (t *trace) whyClosed(k record.Key) string {
 	})
 }
 
-// backendProblem returns why a backend gets no traffic. symptom is what is known without its records.
+// backendProblem returns why a backend gets no traffic. symptom is the explanation to use if the backend's records give
+// no better reason.
 func (t *trace) backendProblem(k record.Key, symptom string) string {
 	served, _ := t.state.InEffect(t.fleet, k)
 	if b, ok := served.Value.(*record.Backend); ok && b.Problem != nil {
@@ -234,5 +235,7 @@ func (t *trace) backendProblem(k record.Key, symptom string) string {
 	return cmp.Or(endpoints.Trouble(), name+" "+symptom)
 }
 
-// responds reports whether a setting is a RouteFilter that gives a fixed response.
-func responds(s record.Setting) bool { return filterkind.Member(s.Field).Access == filterkind.Responds }
+// isFixedResponse reports whether a setting is a RouteFilter that gives a fixed response.
+func isFixedResponse(s record.Setting) bool {
+	return filterkind.MemberKind(s.Field).Access == filterkind.Responds
+}

@@ -27,43 +27,44 @@ import (
 type trace struct {
 	Probe
 	*Tracer
-	gateway record.Key
-	fleet   string
-	client  netip.Addr // the address that AccessPolicies see; the zero value = unknown
-	streams bool       // the listener forwards bytes or datagrams, so only addresses are checked
-	offer   string     // the upgrade that the request offers to its route, "" = none
-	vouched []string   // the headers that checks have set so far
-	answer  Answer
-	err     error // error of the first resource that could not be decoded
+	gateway      record.Key
+	fleet        string
+	client       netip.Addr // the address that AccessPolicies see; the zero value if it is unknown
+	isL4         bool       // the listener forwards bytes or datagrams, so only addresses are checked
+	upgradeOffer string     // the upgrade protocol that the request offers to its route; empty if none
+	authHeaders  []string   // the headers that auth checks have set so far
+	answer       Answer
+	err          error // error of the first resource that could not be decoded
 }
 
-// errChanged means that a resource is gone, to which the listener referred a moment ago.
+// errChanged means that the listener referred to a resource that has been removed in the meantime.
 var errChanged = errors.New("the configuration is changing: try again")
 
-// Gateway returns what the Envoys of a Gateway do with a probe, once they have all that they are served.
+// Gateway returns what the Envoys of a Gateway do with a probe, once they have received their current configuration.
 func Gateway(state *assemble.State, gateway record.Key, p Probe) (Answer, error) {
 	return NewTracer(state).Trace(gateway, p)
 }
 
 // port returns the port that the client connects to.
 func (p Probe) port() string {
-	if p.secure() {
+	if p.usesTLS() {
 		return cmp.Or(strings.TrimLeft(p.URL.Port(), "0"), "443")
 	}
 	return cmp.Or(strings.TrimLeft(p.URL.Port(), "0"), "80")
 }
 
-func (p Probe) secure() bool { return p.URL.Scheme == "https" || p.URL.Scheme == "tls" }
+func (p Probe) usesTLS() bool { return p.URL.Scheme == "https" || p.URL.Scheme == "tls" }
 
-// serverName returns the name that the client sends in its TLS handshake. An IP address is none (RFC 6066, 3).
+// serverName returns the name that the client sends in its TLS handshake. Clients send no name for an IP address (RFC
+// 6066, section 3).
 func (p Probe) serverName() string {
-	if _, err := netip.ParseAddr(p.URL.Hostname()); err == nil || !p.secure() {
+	if _, err := netip.ParseAddr(p.URL.Hostname()); err == nil || !p.usesTLS() {
 		return ""
 	}
 	return strings.TrimSuffix(strings.ToLower(p.URL.Hostname()), ".")
 }
 
-// unpack returns the message in an Any, or nil if it holds none of this type.
+// unpack returns the message in an Any, or nil if the Any holds no message of type T.
 func unpack[T any, P interface {
 	*T
 	proto.Message
@@ -75,8 +76,8 @@ func unpack[T any, P interface {
 	return m
 }
 
-// conclude adds an outcome for a share of the traffic. It merges equal ones.
-func (t *trace) conclude(percent float64, o Outcome) {
+// addOutcome adds an outcome for a share of the traffic. It merges equal outcomes.
+func (t *trace) addOutcome(percent float64, o Outcome) {
 	if percent == 0 {
 		return
 	}
@@ -87,78 +88,82 @@ func (t *trace) conclude(percent float64, o Outcome) {
 	t.answer.Outcomes[i].Percent += percent
 }
 
-func (t *trace) refuse(reason string) { t.conclude(100, Outcome{Action: Close, Reason: reason}) }
+func (t *trace) closeConnection(reason string) {
+	t.addOutcome(100, Outcome{Action: Close, Reason: reason})
+}
 
-func (t *trace) require(r Requirement) {
+func (t *trace) addRequirement(r Requirement) {
 	if !slices.Contains(t.answer.Requires, r) {
 		t.answer.Requires = append(t.answer.Requires, r)
 	}
 }
 
-func (t *trace) note(text string) {
+func (t *trace) addNote(text string) {
 	if !slices.Contains(t.answer.Notes, text) {
 		t.answer.Notes = append(t.answer.Notes, text)
 	}
 }
 
-// connect follows the probe from the listener of its port to a filter chain.
-func (t *trace) connect() {
+// traceConnection follows the probe from the listener of its port to a filter chain.
+func (t *trace) traceConnection() {
 	name, protocol := t.fleet+"/"+t.port(), "TCP"
 	if t.URL.Scheme == "udp" {
 		name, protocol = name+"/udp", "UDP"
 	}
-	l, _, listens := load[listenerv3.Listener](t, resource.Listener, name)
+	l, _, listens := loadResource[listenerv3.Listener](t, resource.Listener, name)
 	t.answer.Listens = listens
 	if !listens {
 		why := t.listenerProblem(t.serverName())
 		t.answer.Listens = why != ""
-		t.refuse(cmp.Or(why, fmt.Sprintf("no listener has %s port %s", protocol, t.port())))
+		t.closeConnection(cmp.Or(why, fmt.Sprintf("no listener has %s port %s", protocol, t.port())))
 		return
 	}
 	if l.GetUdpListenerConfig().GetQuicOptions() != nil {
-		t.refuse("the port expects HTTP/3, whose routes are those of https:// with the same port")
+		t.closeConnection("the port expects HTTP/3, whose routes are those of https:// with the same port")
 		return
 	}
 	if t.isEastWest() {
-		t.refuse("the port accepts only the proxies of other member clusters")
+		t.closeConnection("the port accepts only the proxies of other member clusters")
 		return
 	}
 	for _, f := range l.ListenerFilters {
 		if p := unpack[proxyprotocolv3.ProxyProtocol](f.GetTypedConfig()); p != nil &&
 			!p.AllowRequestsWithoutProxyProtocol {
-			t.require(ProxyProtocol)
+			t.addRequirement(ProxyProtocol)
 		}
 		if p := unpack[udpproxyv3.UdpProxyConfig](f.GetTypedConfig()); p != nil {
-			t.stream(unpack[udpproxyv3.Route](p.GetMatcher().GetOnNoMatch().GetAction().GetTypedConfig()).GetCluster())
+			t.traceL4(unpack[udpproxyv3.Route](p.GetMatcher().GetOnNoMatch().GetAction().GetTypedConfig()).GetCluster())
 			return
 		}
 	}
-	chain := t.selectChain(covering(t, l, l.FilterChains, serverNames, t.serverName()))
+	chain := t.selectChain(itemsForHost(t, l, l.FilterChains, serverNames, t.serverName()))
 	switch {
 	case chain != nil && len(chain.Filters) > 0:
-		t.enter(chain)
-	case !t.secure():
-		t.refuse("the port expects TLS")
+		t.traceChain(chain)
+	case !t.usesTLS():
+		t.closeConnection("the port expects TLS")
 	case t.serverName() == "":
-		t.refuse("the listeners of the port have hostnames, and clients send no server name for an IP address")
+		t.closeConnection("the listeners of the port have hostnames, and clients send no server name for an IP address")
 	default:
-		t.refuse(cmp.Or(t.listenerProblem(t.serverName()),
+		t.closeConnection(cmp.Or(t.listenerProblem(t.serverName()),
 			"no listener of the port has a hostname that matches "+t.serverName()))
 	}
 }
 
 func serverNames(c *listenerv3.FilterChain) []string { return c.GetFilterChainMatch().GetServerNames() }
 
-// selectChain returns the chain with the most specific server name, and of those the one for the client's address.
+// selectChain returns the chain with the most specific server name. Among equally specific chains, it prefers the chain
+// for the client's address.
 func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv3.FilterChain) {
 	best, server := -1, t.serverName()
 	for _, c := range chains {
 		names, ranges := c.GetFilterChainMatch().GetServerNames(), c.GetFilterChainMatch().GetDirectSourcePrefixRanges()
-		if strings.HasSuffix(c.Name, "#refused") { // pass checks the addresses, and can name the policy
+		// checkPolicies checks the addresses instead, because it can name the policy.
+		if strings.HasSuffix(c.Name, "#refused") {
 			continue
 		}
 		if len(ranges) > 0 && !slices.ContainsFunc(ranges, t.comesFrom) {
-			t.distrusted()
+			t.noteUntrustedClient()
 			continue
 		}
 		if len(names) == 0 {
@@ -173,8 +178,9 @@ func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv
 	return chosen
 }
 
-// distrusted notes that the Gateway treats some clients differently, if the probe does not say which one it is from.
-func (t *trace) distrusted() {
+// noteUntrustedClient adds a note that the answer is for an untrusted client, if the probe has no source address. The
+// Gateway treats trusted clients differently.
+func (t *trace) noteUntrustedClient() {
 	if !t.From.IsValid() && len(t.answer.Notes) == 0 {
 		t.answer.Notes = []string{"this is the answer for a client outside of trustedCIDRs; --from sets its address"}
 	}
@@ -185,46 +191,47 @@ func (p Probe) comesFrom(r *corev3.CidrRange) bool {
 	return err == nil && netip.PrefixFrom(address, int(r.PrefixLen.GetValue())).Contains(p.From)
 }
 
-// enter follows the probe through a filter chain.
-func (t *trace) enter(chain *listenerv3.FilterChain) {
-	tls := once(t, chain, func() *tlsv3.DownstreamTlsContext {
+// traceChain follows the probe through a filter chain.
+func (t *trace) traceChain(chain *listenerv3.FilterChain) {
+	tls := memoize(t, chain, func() *tlsv3.DownstreamTlsContext {
 		return unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
 	})
 	manager := t.managerOf(chain)
 	switch {
-	case tls != nil && !t.secure():
-		t.refuse("the port expects TLS")
+	case tls != nil && !t.usesTLS():
+		t.closeConnection("the port expects TLS")
 		return
-	case tls == nil && t.secure() && manager != nil:
-		t.refuse("the port expects HTTP without TLS")
+	case tls == nil && t.usesTLS() && manager != nil:
+		t.closeConnection("the port expects HTTP without TLS")
 		return
 	case tls.GetRequireClientCertificate().GetValue():
-		t.require(ClientCertificate)
+		t.addRequirement(ClientCertificate)
 	}
 	if manager == nil {
 		t.answer.Listener = chain.Name[:max(0, strings.LastIndex(chain.Name, "/"))]
-		t.stream(unpack[tcpproxyv3.TcpProxy](t.configOf(chain)).GetCluster())
+		t.traceL4(unpack[tcpproxyv3.TcpProxy](t.lastFilterConfig(chain)).GetCluster())
 		return
 	}
 	if tls != nil {
 		t.answer.Listener, _, _ = strings.Cut(chain.Name, "#")
 	}
-	t.request(manager)
+	t.traceRequest(manager)
 }
 
-// managerOf returns the connection manager of a chain, nil = it forwards bytes.
+// managerOf returns the connection manager of a chain, or nil if the chain forwards bytes.
 func (t *trace) managerOf(chain *listenerv3.FilterChain) *hcmv3.HttpConnectionManager {
-	config := t.configOf(chain)
-	return once(t, config, func() *hcmv3.HttpConnectionManager { return unpack[hcmv3.HttpConnectionManager](config) })
+	config := t.lastFilterConfig(chain)
+	return memoize(t, config, func() *hcmv3.HttpConnectionManager { return unpack[hcmv3.HttpConnectionManager](config) })
 }
 
-// configOf returns the configuration of the last network filter of a chain, which may be a resource of its own.
-func (t *trace) configOf(chain *listenerv3.FilterChain) *anypb.Any {
+// lastFilterConfig returns the configuration of a chain's last network filter. The configuration may be a separate
+// resource (ECDS).
+func (t *trace) lastFilterConfig(chain *listenerv3.FilterChain) *anypb.Any {
 	f := chain.Filters[len(chain.Filters)-1]
 	if f.GetConfigDiscovery() == nil {
 		return f.GetTypedConfig()
 	}
-	e, _, ok := load[corev3.TypedExtensionConfig](t, resource.Extension, f.Name)
+	e, _, ok := loadResource[corev3.TypedExtensionConfig](t, resource.Extension, f.Name)
 	if !ok {
 		t.err = cmp.Or(t.err, errChanged)
 	}
@@ -232,7 +239,7 @@ func (t *trace) configOf(chain *listenerv3.FilterChain) *anypb.Any {
 }
 
 func (t *trace) isEastWest() bool {
-	facts := once(t, t.gateway, func() []assemble.ListenerFacts {
+	facts := memoize(t, t.gateway, func() []assemble.ListenerFacts {
 		status, _ := t.state.GatewayStatus(t.gateway)
 		return status.Facts
 	})

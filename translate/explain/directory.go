@@ -6,14 +6,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// askDirectory concludes what the directory of a port answers to a request for a host that the listener of the
-// connection does not have: see resource.DirectoryName.
-func (t *trace) askDirectory(percent float64, name string, q Request) {
-	config, _, _ := load[routev3.RouteConfiguration](t, resource.Route, name)
+// traceDirectory adds the outcome of a request for a host that the connection's listener does not serve. The port's
+// directory listener answers these requests: see resource.DirectoryName.
+func (t *trace) traceDirectory(percent float64, name string, q Request) {
+	config, _, _ := loadResource[routev3.RouteConfiguration](t, resource.Route, name)
 	o := Outcome{Action: Respond, Status: 404, Reason: "no route matches"}
-	if s := t.choose(config, q); len(s.Routes) > 0 {
+	if s := t.selectRoutes(config, q); len(s.Routes) > 0 {
 		o.Status = int(s.Routes[0].GetDirectResponse().GetStatus())
-		o.Reason = t.whyDirect(s.Routes[0], o.Status, q)
+		o.Reason = t.whyDirectResponse(s.Routes[0], o.Status, q)
 	}
-	t.conclude(percent, o)
+	t.addOutcome(percent, o)
 }

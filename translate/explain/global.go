@@ -11,33 +11,37 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// blocked follows a request through the global policies, which precede all other filters. If one refuses it, that
-// concludes the answer, which still names the route that the request is meant for.
-func (t *trace) blocked(m *hcmv3.HttpConnectionManager, config *routev3.RouteConfiguration, q Request) bool {
+// deniedByGlobalPolicy follows a request through the global policies, which run before all other filters, and reports
+// whether a policy denies it. If so, it completes the answer, which still names the route that the request is meant
+// for.
+func (t *trace) deniedByGlobalPolicy(m *hcmv3.HttpConnectionManager, config *routev3.RouteConfiguration,
+	q Request) bool {
 	globals := t.state.GlobalPolicies(t.gateway)
 	if len(globals) == 0 {
 		return false
 	}
-	s := t.choose(config, q)
-	if len(s.Routes) == 0 && m.HttpFilters[0].Disabled { // Only a route enables it: see envoy.RunGlobalFilter.
+	s := t.selectRoutes(config, q)
+	// Only a route enables the global filter: see envoy.RunGlobalFilter.
+	if len(s.Routes) == 0 && m.HttpFilters[0].Disabled {
 		return false
 	}
-	t.show(globals)
-	why := t.pass(globals, q)
+	t.addPolicies(globals)
+	why := t.checkPolicies(globals, q)
 	if why == "" {
 		return false
 	}
 	t.answer.Hostname = s.Domain
 	for _, r := range s.Routes {
-		t.list(r)
+		t.addMatchedRoute(r)
 	}
-	t.listSelectors(nil, q)
-	t.conclude(100, Outcome{Action: Respond, Status: 403, Reason: why})
+	t.addSelectors(nil, q)
+	t.addOutcome(100, Outcome{Action: Respond, Status: 403, Reason: why})
 	return true
 }
 
-// streamGlobals returns what a stream enforces of the global policies: their addresses, unless it is one of datagrams.
-func (t *trace) streamGlobals(datagrams bool) (out []assemble.Applied) {
+// l4GlobalPolicies returns the part of the global policies that an L4 route enforces: their addresses. A UDP route
+// enforces no global policy.
+func (t *trace) l4GlobalPolicies(datagrams bool) (out []assemble.Applied) {
 	for _, a := range t.state.GlobalPolicies(t.gateway) {
 		if a.Guard.Addresses != nil && !datagrams {
 			a.Settings = slices.DeleteFunc(slices.Clone(a.Settings),

@@ -16,8 +16,8 @@ type listener struct {
 	conditions []metav1.Condition
 }
 
-// listeners returns the Gateway's own listeners, followed by those of its ListenerSets.
-func (t *trace) listeners() []listener { return once(t, t.gateway, t.readListeners) }
+// listeners returns the Gateway's own listeners, followed by the listeners of its ListenerSets.
+func (t *trace) listeners() []listener { return memoize(t, t.gateway, t.readListeners) }
 
 func (t *trace) readListeners() (out []listener) {
 	status, _ := t.state.GatewayStatus(t.gateway)
@@ -34,7 +34,7 @@ func (t *trace) readListeners() (out []listener) {
 	return out
 }
 
-// listenerProblem returns what is wrong with the listener of the port that is meant for a host, "" = nothing.
+// listenerProblem returns the problem of the port's listener that best matches a host, or "" if that listener has none.
 func (t *trace) listenerProblem(host string) string {
 	best, why, port := -1, "", t.port()
 	for _, l := range t.listeners() {

@@ -19,11 +19,11 @@ import (
 type Destination struct {
 	Backend
 	Addresses []string // host:port of each ready endpoint, sorted
-	Problem   string   // why requests to the backend fail, "" = they do not
+	Problem   string   // why requests to the backend fail; empty if they do not
 	Policies  []Policy // policies that target the backend
 }
 
-func traceOf(state *assemble.State, gateway record.Key, cluster string) *trace {
+func newPartialTrace(state *assemble.State, gateway record.Key, cluster string) *trace {
 	t := &trace{Tracer: NewTracer(state), gateway: record.Key{Cluster: cluster}}
 	if gateway != (record.Key{}) {
 		t.gateway, t.fleet = gateway, record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
@@ -31,16 +31,16 @@ func traceOf(state *assemble.State, gateway record.Key, cluster string) *trace {
 	return t
 }
 
-// DestinationOf describes the record of a backend as the proxies of a Gateway have it.
+// DestinationOf describes a backend as the proxies of a Gateway see it.
 func DestinationOf(state *assemble.State, gateway, backend record.Key) Destination {
-	t, out := traceOf(state, gateway, backend.Cluster), Destination{Backend: *backendOf(backend)}
-	groups, known := assignmentOf(state, t.fleet, backend)
+	t, out := newPartialTrace(state, gateway, backend.Cluster), Destination{Backend: *backendOf(backend)}
+	groups, known := loadAssignmentOf(state, t.fleet, backend)
 	if !known {
 		groups, _, known = t.endpoints(record.ClusterName(backend))
 	}
 	for _, g := range groups {
 		for i, e := range g.LbEndpoints {
-			if ready([]*endpointv3.LocalityLbEndpoints{{LbEndpoints: g.LbEndpoints[i : i+1]}}) > 0 {
+			if countReady([]*endpointv3.LocalityLbEndpoints{{LbEndpoints: g.LbEndpoints[i : i+1]}}) > 0 {
 				a := e.GetEndpoint().GetAddress().GetSocketAddress()
 				port := strconv.Itoa(int(a.GetPortValue()))
 				out.Addresses = append(out.Addresses, net.JoinHostPort(a.GetAddress(), port))
@@ -54,21 +54,22 @@ func DestinationOf(state *assemble.State, gateway, backend record.Key) Destinati
 	} else if out.Endpoints == 0 {
 		out.Problem = t.backendProblem(backend, "has no ready endpoint")
 	}
-	t.showBackend(backend)
+	t.addBackendPolicies(backend)
 	out.Policies = t.answer.Policies
 	return out
 }
 
 // LacksEndpoints reports whether a backend is served, but has no ready endpoint.
 func LacksEndpoints(state *assemble.State, backend record.Key) bool {
-	groups, known := assignmentOf(state, "", backend)
-	return known && ready(groups) == 0
+	groups, known := loadAssignmentOf(state, "", backend)
+	return known && countReady(groups) == 0
 }
 
 // BackendOf returns the backend of a record, without its endpoints.
 func BackendOf(backend record.Key) Backend { return *backendOf(backend) }
 
-func assignmentOf(state *assemble.State, fleet string, backend record.Key) ([]*endpointv3.LocalityLbEndpoints, bool) {
+func loadAssignmentOf(state *assemble.State, fleet string,
+	backend record.Key) ([]*endpointv3.LocalityLbEndpoints, bool) {
 	var assignment endpointv3.ClusterLoadAssignment
 	b := state.Assignment(fleet, backend)
 	if len(b) == 0 || proto.Unmarshal(b, &assignment) != nil {
@@ -88,16 +89,16 @@ func PoliciesOf(owner record.Object, policies []record.Attached) (out []Policy) 
 // RulePolicies returns the policies that apply to a rule of a route at a listener, in the order of Answer.Policies.
 func RulePolicies(state *assemble.State, at assemble.Binding, route record.Key, rule int,
 	backends []record.Key) []Policy {
-	t := traceOf(state, at.Gateway, route.Cluster)
+	t := newPartialTrace(state, at.Gateway, route.Cluster)
 	if kind, _ := recordname.Split(route.Name); kind == "HTTPRoute" || kind == "GRPCRoute" {
-		t.show(state.GlobalPolicies(at.Gateway))
+		t.addPolicies(state.GlobalPolicies(at.Gateway))
 	} else {
-		t.show(t.streamGlobals(at.UDP))
+		t.addPolicies(t.l4GlobalPolicies(at.UDP))
 	}
-	t.show(state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied)
-	t.show(t.rulePolicies(route, rule))
+	t.addPolicies(state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied)
+	t.addPolicies(t.rulePolicies(route, rule))
 	for _, k := range backends {
-		t.showBackend(k)
+		t.addBackendPolicies(k)
 	}
 	return t.answer.Policies
 }

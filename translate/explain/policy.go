@@ -15,15 +15,16 @@ type Policy struct {
 	Kind      string `json:"kind"`
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// Target is what it applies by, such as "Gateway infra/edge" or "HTTPRoute shop/orders, rule health".
+	// Target is the object through which the policy applies, such as "Gateway infra/edge" or "HTTPRoute shop/orders,
+	// rule health".
 	Target   string    `json:"target"`
 	Settings []Setting `json:"settings,omitempty"`
-	Problem  string    `json:"problem,omitempty"` // why it admits nobody
+	Problem  string    `json:"problem,omitempty"` // why the policy denies all requests
 	// ReplacedBy is the AccessPolicy of a listener or a rule that applies instead.
 	ReplacedBy string `json:"replacedBy,omitempty"`
-	// Global means that it is a policy for all clusters, whose object is in the home cluster.
+	// Global means that the policy applies to all clusters. Its object is in the home cluster.
 	Global bool `json:"global,omitempty"`
-	// Owner has the kind, the namespace and the name in Target.
+	// Owner holds the kind, namespace and name of the object in Target.
 	Owner record.Object `json:"owner,omitzero"`
 
 	section string // the listener, rule or port in Target
@@ -33,7 +34,7 @@ type Policy struct {
 type Setting struct {
 	Field string `json:"field"`
 	Value string `json:"value"`
-	// OverriddenBy is the more specific TrafficPolicy whose value counts instead.
+	// OverriddenBy names the more specific TrafficPolicy whose value applies instead.
 	OverriddenBy string `json:"overriddenBy,omitempty"`
 }
 
@@ -42,14 +43,14 @@ func (p Policy) String() string { return objectName(p.Kind, p.Namespace, p.Name)
 
 func objectName(kind, namespace, name string) string { return kind + " " + namespace + "/" + name }
 
-var sections = map[string]string{"Gateway": "listener", "ListenerSet": "listener", "Service": "port"}
+var sectionNounByKind = map[string]string{"Gateway": "listener", "ListenerSet": "listener", "Service": "port"}
 
-// policyOf describes a policy of an object.
+// policyOf describes a policy that applies to an object.
 func policyOf(a assemble.Applied) Policy {
 	out := Policy{Kind: a.Policy.Kind, Namespace: a.Policy.Namespace, Name: a.Policy.Name,
 		Target: objectName(a.Owner.Kind, a.Owner.Namespace, a.Owner.Name), section: a.Section,
 		Owner: record.Object{Kind: a.Owner.Kind, Namespace: a.Owner.Namespace, Name: a.Owner.Name}}
-	if section, ok := sections[a.Owner.Kind]; a.Section != "" && ok {
+	if section, ok := sectionNounByKind[a.Owner.Kind]; a.Section != "" && ok {
 		out.Target += ", " + section + " " + a.Section
 	} else if a.Section != "" {
 		out.Target += ", rule " + a.Section
@@ -70,11 +71,11 @@ func policyOf(a assemble.Applied) Policy {
 	return out
 }
 
-// show adds policies to the answer, which are ordered from the least to the most specific.
-func (t *trace) show(all []assemble.Applied) {
+// addPolicies adds policies to the answer. They must be ordered from the least to the most specific.
+func (t *trace) addPolicies(all []assemble.Applied) {
 	for _, a := range all {
-		if p := policyOf(a); !t.shows(p) {
-			override(t.answer.Policies, p, "")
+		if p := policyOf(a); !t.hasPolicy(p) {
+			markOverridden(t.answer.Policies, p, "")
 			t.answer.Policies = append(t.answer.Policies, p)
 			if a.Enforces() && a.ReplacedBy == nil {
 				t.answer.Enforced = append(t.answer.Enforced, a)
@@ -83,29 +84,30 @@ func (t *trace) show(all []assemble.Applied) {
 	}
 }
 
-func (t *trace) shows(p Policy) bool {
+func (t *trace) hasPolicy(p Policy) bool {
 	return slices.ContainsFunc(t.answer.Policies, func(q Policy) bool {
 		return p.String() == q.String() && p.Target == q.Target
 	})
 }
 
-// override marks the settings of TrafficPolicies that a more specific one has too. where follows its name.
-func override(policies []Policy, by Policy, where string) {
+// markOverridden marks the TrafficPolicy settings that the more specific policy by also sets. The text where is
+// appended to that policy's name.
+func markOverridden(policies []Policy, by Policy, where string) {
 	for _, p := range policies {
 		for i, s := range p.Settings {
-			if p.Kind == record.TrafficPolicy && by.Kind == record.TrafficPolicy && by.has(s.Field) {
+			if p.Kind == record.TrafficPolicy && by.Kind == record.TrafficPolicy && by.hasField(s.Field) {
 				p.Settings[i].OverriddenBy = by.String() + where
 			}
 		}
 	}
 }
 
-func (p Policy) has(field string) bool {
+func (p Policy) hasField(field string) bool {
 	return slices.ContainsFunc(p.Settings, func(s Setting) bool { return s.Field == field })
 }
 
-// served returns the route that a record's key names, as the fleet is served it, or an empty one.
-func (t *trace) served(k record.Key) *record.Route {
+// servedRoute returns the version of a route that the fleet is served, or an empty route if there is none.
+func (t *trace) servedRoute(k record.Key) *record.Route {
 	served, _ := t.state.InEffect(t.fleet, k)
 	if route, ok := served.Value.(*record.Route); ok {
 		return route
@@ -113,14 +115,14 @@ func (t *trace) served(k record.Key) *record.Route {
 	return &record.Route{}
 }
 
-// rulePolicies returns the policies of a rule: those of its route, and then its own.
+// rulePolicies returns the policies of a rule: first the policies of the whole route, and then the rule's own policies.
 func (t *trace) rulePolicies(k record.Key, rule int) []assemble.Applied {
-	route := t.served(k)
+	route := t.servedRoute(k)
 	var whole, own []assemble.Applied
 	var replacing *record.Object
 	for _, a := range route.Policies {
 		applied, here := assemble.Applied{Attached: a, Owner: route.Object}, slices.Contains(a.Rules, rule)
-		switch targeted := t.targets(a, route.Object); {
+		switch targeted := t.appliesByTargetRef(a, route.Object); {
 		case targeted && a.Section == "" && (here || a.Guard != nil):
 			whole = append(whole, applied)
 		case here && targeted:
@@ -143,15 +145,16 @@ func (t *trace) rulePolicies(k record.Key, rule int) []assemble.Applied {
 	}), own...)
 }
 
-// targets reports whether a policy of a route applies by its targetRefs, and not because a rule names it.
-func (t *trace) targets(a record.Attached, route record.Object) bool {
+// appliesByTargetRef reports whether a route's policy applies through its targetRefs, and not because a rule names it.
+func (t *trace) appliesByTargetRef(a record.Attached, route record.Object) bool {
 	if a.Guard == nil {
 		return a.Policy.Kind == record.TrafficPolicy
 	}
 	return t.hasTarget(a, route)
 }
 
-// hasTarget reports whether a policy that an object lists targets that object, as far as its record tells.
+// hasTarget reports whether a policy that an object lists also targets that object. It returns true if the policy's
+// record is missing.
 func (t *trace) hasTarget(a record.Attached, o record.Object) bool {
 	served, _ := t.state.InEffect(t.fleet, a.Key(t.gateway.Cluster))
 	p, ok := served.Value.(*record.Policy)
@@ -159,8 +162,9 @@ func (t *trace) hasTarget(a record.Attached, o record.Object) bool {
 		slices.Contains(p.Targets, record.Target{Kind: o.Kind, Name: o.Name, Section: a.Section})
 }
 
-// showBackend adds the policies of a backend to the answer. Its record lists those of the route first.
-func (t *trace) showBackend(k record.Key) {
+// addBackendPolicies adds the policies of a backend to the answer. The backend's record lists the route's policies
+// first.
+func (t *trace) addBackendPolicies(k record.Key) {
 	served, _ := t.state.InEffect(t.fleet, k)
 	owner := record.Object{Namespace: k.Namespace}
 	owner.Kind, owner.Name = k.BackendObject()
@@ -168,26 +172,27 @@ func (t *trace) showBackend(k record.Key) {
 	for _, a := range record.PoliciesIn(served.Value) {
 		p := policyOf(assemble.Applied{Attached: a, Owner: owner})
 		if !t.hasTarget(a, owner) {
-			t.complete(p, a.Section)
-		} else if !t.shows(p) {
-			override(slices.DeleteFunc(slices.Clone(t.answer.Policies[:first]), ofBackend), p, " for "+owner.Name)
-			override(t.answer.Policies[first:], p, "")
+			t.mergeBackendSettings(p, a.Section)
+		} else if !t.hasPolicy(p) {
+			markOverridden(slices.DeleteFunc(slices.Clone(t.answer.Policies[:first]), isBackendPolicy), p, " for "+owner.Name)
+			markOverridden(t.answer.Policies[first:], p, "")
 			t.answer.Policies = append(t.answer.Policies, p)
 		}
 	}
 }
 
-func ofBackend(p Policy) bool { return backendref.Named(p.Owner.Kind).IsTarget() }
+func isBackendPolicy(p Policy) bool { return backendref.Named(p.Owner.Kind).IsTarget() }
 
-// complete adds the settings for backends to a policy of the route that is shown already.
-func (t *trace) complete(p Policy, rule string) {
+// mergeBackendSettings adds the backend settings of a route's policy to the entry that the answer already has for that
+// policy.
+func (t *trace) mergeBackendSettings(p Policy, rule string) {
 	for i := range t.answer.Policies {
 		shown := &t.answer.Policies[i]
 		if shown.String() != p.String() || shown.section != rule || !strings.HasSuffix(shown.Owner.Kind, "Route") {
 			continue
 		}
-		p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return shown.has(s.Field) })
+		p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return shown.hasField(s.Field) })
 		shown.Settings = append(shown.Settings, p.Settings...)
-		override(t.answer.Policies[:i], p, "")
+		markOverridden(t.answer.Policies[:i], p, "")
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// try notes what a reporting policy would do with a request if it were enforced.
-func (t *trace) try(a assemble.Applied, q Request) {
+// noteReportOnlyResult adds a note on what a policy in Report mode would do with a request if it were enforced.
+func (t *trace) noteReportOnlyResult(a assemble.Applied, q Request) {
 	trial := a.Guard.Trial
-	if trial == nil || t.streams {
+	if trial == nil || t.isL4 {
 		return
 	}
 	a.Guard = &record.Guard{Addresses: trial.Addresses, Rules: trial.Rules, Anonymous: trial.Anonymous,
@@ -21,9 +21,9 @@ func (t *trace) try(a assemble.Applied, q Request) {
 		a.Settings[i].Field = strings.TrimPrefix(s.Field, "report.")
 	}
 	enforced, name := &trace{client: t.client}, policyOf(a).String()
-	if refusal := enforced.pass([]assemble.Applied{a}, q); refusal != "" {
-		t.note(name + " only reports, and would refuse the request: " + refusal)
+	if refusal := enforced.checkPolicies([]assemble.Applied{a}, q); refusal != "" {
+		t.addNote(name + " only reports, and would refuse the request: " + refusal)
 	} else if requires := enforced.answer.Requires; len(requires) > 0 {
-		t.note(name + " only reports, and would admit the request " + onlyIf(requires, fromHint))
+		t.addNote(name + " only reports, and would admit the request " + describeRequirements(requires, fromFlagHint))
 	}
 }

@@ -18,17 +18,18 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// joinedHeaders are the common ones of Envoy's "inline" headers, whose lines it joins with commas on arrival.
+// joinedHeaders lists the most common of Envoy's "inline" headers. Envoy joins their lines with commas on arrival.
 var joinedHeaders = []string{"accept", "accept-encoding", "access-control-request-headers",
 	"access-control-request-method", "authorization", "cache-control", "connection", "content-encoding", "content-type",
 	"if-match", "if-none-match", "origin", "pragma", "referer", "te", "upgrade", "user-agent", "via", "x-forwarded-for",
 	"x-forwarded-host", "x-forwarded-port", "x-forwarded-proto", "x-request-id"}
 
-// request follows the probe through a connection manager, which checks and changes it before it selects a route.
-func (t *trace) request(m *hcmv3.HttpConnectionManager) {
+// traceRequest follows the probe through a connection manager, which checks and changes the request before it selects a
+// route.
+func (t *trace) traceRequest(m *hcmv3.HttpConnectionManager) {
 	q := Request{Method: cmp.Or(t.Method, "GET"), Query: t.URL.RawQuery, Header: t.headers()}
-	if early := cmp.Or(underscores(m, q.Header), t.normalize(m, &q)); early != nil {
-		t.conclude(100, *early)
+	if early := cmp.Or(applyUnderscoreAction(m, q.Header), t.normalizePath(m, &q)); early != nil {
+		t.addOutcome(100, *early)
 		return
 	}
 	if before, after, found := strings.CutLast(q.Header["host"], "."); m.StripTrailingHostDot && found &&
@@ -36,22 +37,22 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 		q.Header["host"] = before + after
 	}
 	q.Host = strings.ToLower((&url.URL{Host: q.Header["host"]}).Hostname())
-	t.offer = offerOf(m, q.Header)
+	t.upgradeOffer = upgradeOfferOf(m, q.Header)
 	t.removeHeaders(m, q.Header)
-	t.client = t.clientOf(m, q.Header["x-forwarded-for"])
+	t.client = t.clientAddress(m, q.Header["x-forwarded-for"])
 	t.addHeaders(m, q.Header)
 	config := m.GetRouteConfig()
 	if config == nil {
-		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, t.configName(m, q.Host))
+		config, _, _ = loadResource[routev3.RouteConfiguration](t, resource.Route, t.routeConfigName(m, q.Host))
 	}
-	if t.blocked(m, config, q) {
+	if t.deniedByGlobalPolicy(m, config, q) {
 		return
 	}
-	if why := oneform.WhyAmbiguous(q.Method, q.Header["host"], t.offer); why != "" {
-		t.conclude(100, Outcome{Action: Respond, Status: 403, Reason: why})
+	if why := oneform.WhyAmbiguous(q.Method, q.Header["host"], t.upgradeOffer); why != "" {
+		t.addOutcome(100, Outcome{Action: Respond, Status: 403, Reason: why})
 		return
 	}
-	t.route(config, q)
+	t.traceRouting(config, q)
 }
 
 // headers returns the headers as Envoy receives them.
@@ -72,8 +73,9 @@ func (p Probe) headers() map[string]string {
 	return out
 }
 
-// underscores treats the headers with underscores in their names. It returns an outcome if the request ends here.
-func underscores(m *hcmv3.HttpConnectionManager, header map[string]string) *Outcome {
+// applyUnderscoreAction handles the headers with underscores in their names as Envoy does. It returns an outcome if
+// Envoy rejects the request.
+func applyUnderscoreAction(m *hcmv3.HttpConnectionManager, header map[string]string) *Outcome {
 	for _, name := range slices.Sorted(maps.Keys(header)) {
 		if !strings.Contains(name, "_") {
 			continue
@@ -89,8 +91,8 @@ func underscores(m *hcmv3.HttpConnectionManager, header map[string]string) *Outc
 	return nil
 }
 
-// normalize sets the path of a request. It returns an outcome if the request ends here.
-func (t *trace) normalize(m *hcmv3.HttpConnectionManager, q *Request) *Outcome {
+// normalizePath sets the normalized path of a request. It returns an outcome if Envoy rejects or redirects the request.
+func (t *trace) normalizePath(m *hcmv3.HttpConnectionManager, q *Request) *Outcome {
 	const why = "the path has an escaped slash"
 	action, escaped := m.PathWithEscapedSlashesAction, false
 	q.Path, escaped = Normalize(t.URL.EscapedPath(), !m.MergeSlashes, action != hcmv3.HttpConnectionManager_KEEP_UNCHANGED)
@@ -107,9 +109,9 @@ func (t *trace) normalize(m *hcmv3.HttpConnectionManager, q *Request) *Outcome {
 	return nil
 }
 
-// removeHeaders removes the headers that concern only the connection, and those that clients must not set.
+// removeHeaders removes the hop-by-hop headers, and the headers that clients must not set.
 func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
-	if t.offer == "" {
+	if t.upgradeOffer == "" {
 		for name := range strings.SplitSeq(header["connection"], ",") {
 			name = strings.ToLower(strings.TrimSpace(name))
 			if name != "te" && name != "host" {
@@ -140,13 +142,14 @@ func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]
 }
 
 func (t *trace) mutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutation {
-	return once(t, e, func() *earlyv3.HeaderMutation { return unpack[earlyv3.HeaderMutation](e.TypedConfig) })
+	return memoize(t, e, func() *earlyv3.HeaderMutation { return unpack[earlyv3.HeaderMutation](e.TypedConfig) })
 }
 
-// addHeaders adds the headers by which Envoy describes a request. What is left of them came from a trusted proxy.
+// addHeaders adds the headers with which Envoy describes a request. If the request still has one of these headers, it
+// came from a trusted proxy.
 func (t *trace) addHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
-	scheme, client := "http", "192.0.2.1" // reserved for documentation, so no route is meant for it
-	if t.secure() {
+	scheme, client := "http", "192.0.2.1" // This address is reserved for documentation, so no route is meant for it.
+	if t.usesTLS() {
 		scheme = "https"
 	}
 	if t.From.IsValid() {
@@ -167,8 +170,9 @@ func (t *trace) addHeaders(m *hcmv3.HttpConnectionManager, header map[string]str
 	}
 }
 
-// noteHeaders notes the headers that decide about the route, and that Envoy has changed or that are unknown.
-func (t *trace) noteHeaders(s Selection, q Request) {
+// noteMatchedHeaders adds a note for each header that affects the choice of route, if Envoy has changed the header or
+// its value is unknown.
+func (t *trace) noteMatchedHeaders(s Selection, q Request) {
 	sent, names := t.headers(), map[string]bool{}
 	for _, r := range slices.Concat(s.passed, s.Routes[:min(len(s.Routes), 1)]) {
 		for _, h := range r.Match.Headers {
@@ -197,17 +201,17 @@ func (t *trace) noteHeaders(s Selection, q Request) {
 	}
 }
 
-// configName returns the name of the RouteConfiguration for a host.
-func (t *trace) configName(m *hcmv3.HttpConnectionManager, host string) string {
-	if name, scoped := t.scopedName(m); scoped {
+// routeConfigName returns the name of the RouteConfiguration for a host.
+func (t *trace) routeConfigName(m *hcmv3.HttpConnectionManager, host string) string {
+	if name, scoped := t.scopedConfigName(m); scoped {
 		return resource.ScopeName(name, envoy.ScopeOf(host))
 	}
 	return m.GetRds().GetRouteConfigName()
 }
 
-// scopedName returns the name of the RouteConfiguration that scopes replace. It begins the value of the header that
-// selects the scope: see envoy.ScopeRoutes.
-func (t *trace) scopedName(m *hcmv3.HttpConnectionManager) (string, bool) {
+// scopedConfigName returns the name of the RouteConfiguration that scoped routes replace. That name is the prefix of
+// the header value that selects the scope: see envoy.ScopeRoutes.
+func (t *trace) scopedConfigName(m *hcmv3.HttpConnectionManager) (string, bool) {
 	for _, e := range m.EarlyHeaderMutationExtensions {
 		for _, mutation := range t.mutationOf(e).GetMutations() {
 			if name, _, ok := strings.Cut(mutation.GetAppend().GetHeader().GetValue(), "#%CEL("); ok {

@@ -13,77 +13,78 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
-// truth says whether a condition of an AccessPolicy holds for a probe. The least of several is their conjunction.
-type truth int
+// tristate says whether a condition of an AccessPolicy holds for a probe. The minimum of several values is their
+// conjunction.
+type tristate int
 
 const (
-	no truth = iota
+	no tristate = iota
 	maybe
 	yes
 )
 
-func truthOf(holds bool) truth {
+func tristateOf(holds bool) tristate {
 	if holds {
 		return yes
 	}
 	return no
 }
 
-// judge evaluates conditions for one request.
-type judge struct {
+// evaluator evaluates the conditions of AccessPolicies for one request.
+type evaluator struct {
 	Request
-	client    Probe         // only its From is set, and invalid if the address is unknown
-	anonymous bool          // the request has no claims
-	vouched   []string      // the headers that a login or a server has set, to values that are unknown
-	unknown   []Requirement // what has made a condition maybe
+	client      Probe         // only From is set; it is invalid if the address is unknown
+	anonymous   bool          // the request has no claims
+	authHeaders []string      // the headers that auth checks have set, to unknown values
+	dependsOn   []Requirement // the requirements that have made a condition evaluate to maybe
 }
 
-func (t *trace) judge(q Request, anonymous bool) *judge {
-	return &judge{Request: q, client: Probe{From: t.client}, anonymous: anonymous, vouched: t.vouched}
+func (t *trace) newEvaluator(q Request, anonymous bool) *evaluator {
+	return &evaluator{Request: q, client: Probe{From: t.client}, anonymous: anonymous, authHeaders: t.authHeaders}
 }
 
-// decide evaluates a marshalled principal. An empty one never holds.
-func (j *judge) decide(principal []byte) truth {
+// evalMarshalled evaluates a marshalled RBAC principal. An empty principal never holds.
+func (j *evaluator) evalMarshalled(principal []byte) tristate {
 	p := new(rbacv3.Principal)
 	if len(principal) == 0 || proto.Unmarshal(principal, p) != nil {
 		return no
 	}
-	before := len(j.unknown)
-	out := j.holds(p)
+	before := len(j.dependsOn)
+	out := j.eval(p)
 	if out != maybe {
-		j.unknown = j.unknown[:before]
+		j.dependsOn = j.dependsOn[:before]
 	}
 	return out
 }
 
-func (j *judge) holds(p *rbacv3.Principal) (out truth) {
+func (j *evaluator) eval(p *rbacv3.Principal) (out tristate) {
 	switch id := p.Identifier.(type) {
 	case *rbacv3.Principal_AndIds:
 		out = yes
 		for _, each := range id.AndIds.Ids {
-			out = min(out, j.holds(each))
+			out = min(out, j.eval(each))
 		}
 	case *rbacv3.Principal_OrIds:
 		for _, each := range id.OrIds.Ids {
-			out = max(out, j.holds(each))
+			out = max(out, j.eval(each))
 		}
 	case *rbacv3.Principal_NotId:
-		return yes - j.holds(id.NotId)
+		return yes - j.eval(id.NotId)
 	case *rbacv3.Principal_UrlPath:
-		return truthOf(matchesText(id.UrlPath.GetPath(), j.Path))
+		return tristateOf(matchesPolicyString(id.UrlPath.GetPath(), j.Path))
 	case *rbacv3.Principal_Header:
-		if !slices.Contains(j.vouched, id.Header.Name) {
-			return truthOf(j.hasHeader(id.Header))
+		if !slices.Contains(j.authHeaders, id.Header.Name) {
+			return tristateOf(j.matchesHeader(id.Header))
 		}
-		j.unknown, out = append(j.unknown, Claims), maybe
+		j.dependsOn, out = append(j.dependsOn, Claims), maybe
 	case *rbacv3.Principal_RemoteIp:
 		if j.client.From.IsValid() {
-			return truthOf(j.client.comesFrom(id.RemoteIp))
+			return tristateOf(j.client.comesFrom(id.RemoteIp))
 		}
-		j.unknown, out = append(j.unknown, AllowedAddress), maybe
+		j.dependsOn, out = append(j.dependsOn, AllowedAddress), maybe
 	case *rbacv3.Principal_SourcedMetadata:
 		if !j.anonymous {
-			j.unknown, out = append(j.unknown, Claims), maybe
+			j.dependsOn, out = append(j.dependsOn, Claims), maybe
 		}
 	case *rbacv3.Principal_Any:
 		return yes
@@ -91,7 +92,7 @@ func (j *judge) holds(p *rbacv3.Principal) (out truth) {
 	return out
 }
 
-func (j *judge) hasHeader(h *routev3.HeaderMatcher) bool {
+func (j *evaluator) matchesHeader(h *routev3.HeaderMatcher) bool {
 	value, present := j.Header[h.Name]
 	switch h.Name {
 	case ":method":
@@ -100,11 +101,12 @@ func (j *judge) hasHeader(h *routev3.HeaderMatcher) bool {
 		value, present = j.target(), true
 	}
 	return present && (h.GetStringMatch() == nil || slices.ContainsFunc(strings.Split(value, "\n"),
-		func(line string) bool { return matchesText(h.GetStringMatch(), line) }))
+		func(line string) bool { return matchesPolicyString(h.GetStringMatch(), line) }))
 }
 
-// matchesText is matchesString with what only policies use. Go's expressions lack \C, which stands for any byte.
-func matchesText(m *matcherv3.StringMatcher, value string) bool {
+// matchesPolicyString is like matchesString, but also supports the matchers that only policies use. It replaces \C,
+// which matches any byte, because Go's regular expressions lack it.
+func matchesPolicyString(m *matcherv3.StringMatcher, value string) bool {
 	switch {
 	case m.GetSafeRegex() != nil:
 		expr := strings.ReplaceAll(m.GetSafeRegex().Regex, `\C*`, `(?s:.*)`)
@@ -115,16 +117,16 @@ func matchesText(m *matcherv3.StringMatcher, value string) bool {
 	return matchesString(m, value)
 }
 
-// passRules returns why the rules of a policy refuse a request. It returns "" if some client may pass them, and then
-// notes what that depends on.
-func (t *trace) passRules(a assemble.Applied, j *judge) (refusal string) {
+// checkRules returns why the rules of a policy deny a request. It returns "" if the rules may allow some client, and
+// then adds the requirements that this depends on.
+func (t *trace) checkRules(a assemble.Applied, j *evaluator) (refusal string) {
 	if len(a.Guard.Rules) == 0 {
 		return ""
 	}
 	refusal = "no rule of " + policyOf(a).String() + " allows the request"
 	mayPass, mayFail, mayBeDenied := false, true, false
 	for i, rule := range a.Guard.Rules {
-		matches := j.decide(rule.When)
+		matches := j.evalMarshalled(rule.When)
 		mayPass = mayPass || matches != no && rule.Allows
 		if matches == yes {
 			refusal = fmt.Sprintf("rule %d of %s denies the request", i, policyOf(a))
@@ -136,8 +138,8 @@ func (t *trace) passRules(a assemble.Applied, j *judge) (refusal string) {
 	if !mayPass {
 		return refusal
 	}
-	for i := 0; mayFail && i < len(j.unknown); i++ {
-		t.require(j.unknown[i])
+	for i := 0; mayFail && i < len(j.dependsOn); i++ {
+		t.addRequirement(j.dependsOn[i])
 	}
 	return ""
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Site is what a Gateway serves for one domain on one port.
+// Site describes what a Gateway serves for one domain on one port.
 type Site struct {
 	Scheme  string // as in Probe
 	Port    int
@@ -31,7 +31,7 @@ type Match struct {
 	Object record.Object // as in Answer.Object
 }
 
-// Backends returns those that the match forwards to, without their endpoints.
+// Backends returns the backends that the match forwards to, without their endpoints.
 func (m Match) Backends() (out []Backend) {
 	names := []string{m.Route.GetRoute().GetCluster()}
 	for _, c := range m.Route.GetRoute().GetWeightedClusters().GetClusters() {
@@ -45,11 +45,11 @@ func (m Match) Backends() (out []Backend) {
 	return out
 }
 
-// Sites returns all that a Gateway serves. A domain may be listed more than once.
+// Sites returns all sites that a Gateway serves. A domain may be listed more than once.
 func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
-	t := r.begin(gateway, Probe{})
+	t := r.newTrace(gateway, Probe{})
 	seen := map[string]bool{}
-	// A listener that has lost its port to another protocol says nothing about that port.
+	// Conflicted listeners come last, because a listener that has lost its port does not have the port's protocol.
 	var sound, conflicted []listener
 	for _, l := range t.listeners() {
 		if meta.IsStatusConditionTrue(l.conditions, "Conflicted") {
@@ -67,7 +67,7 @@ func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
 			continue
 		}
 		seen[name] = true
-		socket, _, _ := load[listenerv3.Listener](t, resource.Listener, name)
+		socket, _, _ := loadResource[listenerv3.Listener](t, resource.Listener, name)
 		for _, chain := range socket.FilterChains {
 			out = append(out, t.sitesOf(chain, l, seen)...)
 		}
@@ -75,8 +75,8 @@ func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
 	return out, t.err
 }
 
-// sitesOf returns the sites of a filter chain. l is some listener of its port, and seen has the RouteConfigurations
-// that are listed already.
+// sitesOf returns the sites of a filter chain. l is any listener of the chain's port. seen holds the
+// RouteConfigurations that are already listed.
 func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[string]bool) (out []Site) {
 	if len(chain.Filters) == 0 {
 		return nil
@@ -97,7 +97,7 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 	}
 	for _, host := range t.hostsOf(manager, seen) {
 		site.Matches = t.matchesOf(host)
-		if len(host.Routes) > 0 && isForeign(host.Routes[0]) {
+		if len(host.Routes) > 0 && isForOtherListener(host.Routes[0]) {
 			continue
 		}
 		for _, site.Domain = range host.Domains {
@@ -109,13 +109,13 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 	return out
 }
 
-// hostsOf returns the virtual hosts of a connection manager, which may be nil.
+// hostsOf returns the virtual hosts of a connection manager. m may be nil.
 func (t *trace) hostsOf(m *hcmv3.HttpConnectionManager, seen map[string]bool) []*routev3.VirtualHost {
 	if m == nil || m.GetRouteConfig() != nil {
 		return m.GetRouteConfig().GetVirtualHosts()
 	}
 	names := []string{m.GetRds().GetRouteConfigName()}
-	if name, scoped := t.scopedName(m); scoped {
+	if name, scoped := t.scopedConfigName(m); scoped {
 		names = nil
 		for scope := range envoy.Scopes {
 			names = append(names, resource.ScopeName(name, scope))
@@ -125,14 +125,14 @@ func (t *trace) hostsOf(m *hcmv3.HttpConnectionManager, seen map[string]bool) []
 	for _, name := range names {
 		if key := "routes " + name; !seen[key] {
 			seen[key] = true
-			config, _, _ := load[routev3.RouteConfiguration](t, resource.Route, name)
+			config, _, _ := loadResource[routev3.RouteConfiguration](t, resource.Route, name)
 			out = append(out, config.VirtualHosts...)
 		}
 	}
 	return out
 }
 
-// matchesOf returns the matches of a virtual host, in its list or in its tree.
+// matchesOf returns the matches of a virtual host, from its route list or its matcher tree.
 func (t *trace) matchesOf(v *routev3.VirtualHost) (out []Match) {
 	routes := slices.Concat(v.Routes, routesIn(v.Matcher.GetOnNoMatch()))
 	leaves := v.Matcher.GetMatcherTree().GetPrefixMatchMap().GetMap()

@@ -18,43 +18,44 @@ import (
 // the cost of a probe does not grow with the number of hosts. It is not safe for concurrent use.
 type Tracer struct {
 	state *assemble.State
-	known map[any]any // see once
+	cache map[any]any // see memoize
 }
 
-// NewTracer returns a Tracer of a State.
+// NewTracer returns a Tracer for a State.
 func NewTracer(state *assemble.State) *Tracer { return &Tracer{state, map[any]any{}} }
 
-// Trace is like Gateway.
+// Trace is like the function Gateway, but reuses the resources that the Tracer has decoded.
 func (r *Tracer) Trace(gateway record.Key, p Probe) (Answer, error) {
-	t := r.begin(gateway, p)
-	t.connect()
+	t := r.newTrace(gateway, p)
+	t.traceConnection()
 	return t.answer, t.err
 }
 
-func (r *Tracer) begin(gateway record.Key, p Probe) *trace {
+func (r *Tracer) newTrace(gateway record.Key, p Probe) *trace {
 	return &trace{Probe: p, Tracer: r, gateway: gateway, client: p.From,
 		fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
 }
 
-// typed is the key of a value of type T.
-type typed[T any] struct{ key any }
+// cacheKey is the key under which Tracer.cache stores a value of type T.
+type cacheKey[T any] struct{ key any }
 
-// once computes a value only the first time that one of its type is needed for a key.
-func once[T any](t *trace, key any, compute func() T) T {
-	if v, ok := t.known[typed[T]{key}]; ok {
+// memoize returns the cached value of type T for a key. It calls compute only if there is no such value yet.
+func memoize[T any](t *trace, key any, compute func() T) T {
+	if v, ok := t.cache[cacheKey[T]{key}]; ok {
 		return v.(T)
 	}
 	v := compute()
-	t.known[typed[T]{key}] = v
+	t.cache[cacheKey[T]{key}] = v
 	return v
 }
 
-// load returns a resource of the fleet with its message, which is shared, and empty if there is no such resource.
-func load[T any, P interface {
+// loadResource returns a resource of the fleet and its decoded message. The message is shared between callers, and is
+// empty if the resource does not exist.
+func loadResource[T any, P interface {
 	*T
 	proto.Message
 }](t *trace, kind resource.Type, name string) (P, resource.Resource, bool) {
-	l := once(t, [2]string{t.fleet, name}, func() (l loaded[P]) {
+	l := memoize(t, [2]string{t.fleet, name}, func() (l loadedResource[P]) {
 		l.message = new(T)
 		l.Resource, l.exists = t.state.Resource(t.fleet, kind, name)
 		if err := proto.Unmarshal(slices.Concat(l.Bytes...), l.message); err != nil {
@@ -66,7 +67,7 @@ func load[T any, P interface {
 	return l.message, l.Resource, l.exists
 }
 
-type loaded[P any] struct {
+type loadedResource[P any] struct {
 	resource.Resource
 	message P
 	exists  bool
@@ -86,12 +87,13 @@ func (d Domains[T]) Covering(host string) []T {
 	return append(out, d["*"]...)
 }
 
-// covering returns those of an owner's items whose domains cover a host, in their order. No domain means any host.
-func covering[T any](t *trace, owner any, items []T, domains func(T) []string, host string) (out []T) {
+// itemsForHost returns the items whose domains cover a host, in their original order. An item without domains covers
+// any host. owner is the key under which the index of the items is cached.
+func itemsForHost[T any](t *trace, owner any, items []T, domains func(T) []string, host string) (out []T) {
 	if len(items) == 0 {
 		return nil
 	}
-	index := once(t, owner, func() Domains[int] {
+	index := memoize(t, owner, func() Domains[int] {
 		index := Domains[int]{}
 		for i, item := range items {
 			names := domains(item)
@@ -112,14 +114,14 @@ func covering[T any](t *trace, owner any, items []T, domains func(T) []string, h
 	return out
 }
 
-var expressions = lru.New(4096)
+var regexpCache = lru.New(4096)
 
-// compile returns a regular expression, or nil if it is invalid. Envoy's and Go's are both RE2.
+// compile returns a compiled regular expression, or nil if text is invalid. Envoy and Go both use RE2 syntax.
 func compile(text string) *regexp.Regexp {
-	if known, ok := expressions.Get(text); ok {
+	if known, ok := regexpCache.Get(text); ok {
 		return known.(*regexp.Regexp)
 	}
 	expr, _ := regexp.Compile(text)
-	expressions.Add(text, expr)
+	regexpCache.Add(text, expr)
 	return expr
 }

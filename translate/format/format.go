@@ -1,13 +1,15 @@
-// Package format numbers the formats that replicas store and exchange, so that two releases can share a group.
+// Package format numbers the formats that replicas store and exchange, so that replicas of two releases can run in one
+// Raft group.
 //
-// A group has one replicated level. It writes nothing that a higher level introduced until an operator raises the
-// level, which is possible only when all its readers support it. Until then, the earlier release can be put back.
+// A group has one replicated format level. The group writes nothing that a higher level introduced until an operator
+// raises the level, which is possible only when all readers support the new level. Until then, the operator can roll
+// back to the earlier release.
 //
 // A field that a level adds to a stored type is omitted while it is empty, and names that level in a tag:
 //
 //	Compiler int `cbor:",omitempty" level:"2"`
 //
-// Needs reads these tags, so the check of what may be written cannot forget a field.
+// Needs reads these tags, so the check before a write cannot miss a field.
 package format
 
 import (
@@ -17,38 +19,38 @@ import (
 	"sync"
 )
 
-// The levels. deploy/docs/formats.md describes each.
+// These are the format levels, each named after a feature that it introduced. deploy/docs/formats.md describes them.
 const (
-	// Oldest is the level of releases that know no levels.
+	// Oldest is the level of the releases that predate format levels.
 	Oldest = 1
-	// Recompiling lets the log say that a change comes from a new compiler.
+	// Recompiling lets a log entry say that a change comes from a new compiler.
 	Recompiling = 2
-	// PausingConfigured allows the pause of a member cluster that is in the configuration of the replicas.
+	// PausingConfigured allows pausing a member cluster that is listed in the replicas' configuration.
 	PausingConfigured = 3
-	// KeepingWorkloads lets a registration hold the settings of edge replicas and voters.
+	// KeepingWorkloads lets a cluster's registration hold the settings of its edge replicas and voters.
 	KeepingWorkloads = 3
 	// MissingKinds lets a GatewayClass say which CRDs its cluster lacks.
 	MissingKinds = 3
-	// Rotating allows keys to be rotated.
+	// Rotating allows key rotation.
 	Rotating = 2
-	// Resolving lets routes keep their specs, so that the references of an earlier version are resolved while it is
-	// served, and a deleted route can be rolled back.
+	// Resolving lets route records keep their specs. The references of an earlier version can then be resolved while
+	// that version is served, and a deleted route can be rolled back.
 	Resolving = 3
 	// PlatformFields allows the fields of an EnvoyFleet that adapt a fleet to a platform.
 	PlatformFields = 3
-	// Confirming means that the owners of shards answer whether endpoints are current.
+	// Confirming means that shard owners answer calls that ask whether endpoints are current.
 	Confirming = 3
-	// Placeholders lets a record stand in for one that cannot be compiled yet.
+	// Placeholders allows a placeholder for a record that cannot be compiled yet.
 	Placeholders = 3
-	// PendingEntrances lets an export say that its east-west Gateway is not ready yet.
+	// PendingEntrances lets a ServiceExport's record say that its east-west Gateway is not ready yet.
 	PendingEntrances = 3
 	// Terminating lets an endpoints record hold pods that are terminating.
 	Terminating = 3
 	// OwnHeaders lets routes change the headers that Envoy writes itself, such as Server.
 	OwnHeaders = 3
-	// Mirroring gives mirrors backends of their own.
+	// Mirroring gives each request mirror its own backend.
 	Mirroring = 3
-	// IdleAttempts makes the timeout of an attempt hold after an interim response too.
+	// IdleAttempts makes the per-try timeout also apply after an interim (1xx) response.
 	IdleAttempts = 3
 	// SecretAuthorities lets CA certificates come from Secrets.
 	SecretAuthorities = 3
@@ -56,7 +58,7 @@ const (
 	Policies = 4
 	// OperatorActions lets the history record what operators do, such as draining a replica.
 	OperatorActions = 5
-	// RouteMetrics allows the metrics of Envoy by route and backend.
+	// RouteMetrics allows Envoy metrics by route and backend.
 	RouteMetrics = 5
 	// Timing lets the log say when a change was received and when it was proposed.
 	Timing = 5
@@ -64,75 +66,87 @@ const (
 	NamedAuthHeaders = 6
 	// Servers makes the backends of authorization servers strict: see record.Backend.
 	Servers = 6
-	// RedirectFirst lets a redirect to HTTPS answer before a login.
+	// RedirectFirst lets a redirect to HTTPS answer before authentication runs.
 	RedirectFirst = 6
-	// SharedPorts keeps one tenant from taking a port from the others, and from making it expensive.
+	// SharedPorts keeps one tenant from taking a shared port away from other tenants, and from making the port
+	// expensive.
 	SharedPorts = 6
-	// EarlierListeners lets the last good version of a Gateway or a ListenerSet lose what no grant allows any more.
+	// EarlierListeners removes references from the last good version of a Gateway or a ListenerSet when no
+	// ReferenceGrant allows them any more.
 	EarlierListeners = 6
-	// Claims makes every listener keep its hostname while it is invalid, and closes what a policy or a protected route
-	// may be meant for if its reference to a section is broken.
+	// Claims makes every listener reserve its hostname while it is invalid. If a policy or a protected route has a
+	// broken reference to a section, everything that the reference may be meant for fails closed.
 	Claims = 6
-	// Notices lets the record of a route say which settings are limited. Older replicas would report a problem.
+	// Notices lets the record of a route say which settings have only a limited effect. Older replicas would report a
+	// notice as a problem.
 	Notices = 6
-	// Proven lets a record keep the last version that proxies have accepted, and the log say which that is.
+	// Proven lets a record keep the last version that proxies have accepted, and lets the log say which version that
+	// is.
 	Proven = 7
-	// AccessRules allows several issuers, alternative logins, rules and the mode Report in an AccessPolicy.
+	// AccessRules allows several issuers, alternative authentication methods, rules and Report mode in an AccessPolicy.
 	AccessRules = 8
-	// UnverifiedTLS allows TLS to a Service without a check of its certificate.
+	// UnverifiedTLS allows TLS to a Service without verifying its certificate.
 	UnverifiedTLS = 8
 	// ClusterIPs lets proxies connect to the cluster IP of a Service instead of its endpoints.
 	ClusterIPs = 8
-	// ForwardedHeaders allows the fields of an EnvoyFleet about the headers that describe a client's request.
+	// ForwardedHeaders allows the EnvoyFleet fields that configure the headers that describe a client's request.
 	ForwardedHeaders = 8
-	// SkippedCredentials lets an unusable password or API key refuse only its own user.
+	// SkippedCredentials makes an unusable password or API key deny only its own user.
 	SkippedCredentials = 8
-	// CarefulCompression keeps Zstd from streams, and headers from describing bytes that a client does not get.
+	// CarefulCompression disables Zstd for streamed responses, and keeps headers from describing bytes that the client
+	// does not receive.
 	CarefulCompression = 8
-	// AskingAgain repeats a question that an authorization server has not answered.
+	// AskingAgain retries an auth check that an authorization server has not answered.
 	AskingAgain = 8
-	// JoinedLines gives a backend all lines of a header that it gets from an authorization server.
+	// JoinedLines gives a backend all lines of a header that is copied from an authorization server.
 	JoinedLines = 8
-	// SparingLogins leaves a response without an error page if a login needs headers that the page would lose.
+	// SparingLogins skips the error page for a response if authentication needs headers that the page would lose.
 	SparingLogins = 8
 	// HeadersOfPolicies lets the record of an AccessPolicy say which headers it reads, sets and removes.
 	HeadersOfPolicies = 8
-	// SplittingByKey lets the weights of a rule divide the keys of a hash.
+	// SplittingByKey lets a rule choose among its weighted backends by a hash key.
 	SplittingByKey = 8
 	// BackendTraits lets a backend say whether its appProtocol means WebSockets or TLS.
 	BackendTraits = 8
-	// ChecksOverTLS sends health checks over TLS to backends whose TLS a stream passes through.
+	// ChecksOverTLS sends health checks over TLS to the backends of L4 routes that pass TLS through.
 	ChecksOverTLS = 8
 	// CORSOfAnswers applies CORS to rules that redirect or have a fixed response.
 	CORSOfAnswers = 8
-	// IgnoredUpgrades lets a listener ignore offers of the upgrades that no policy allows.
+	// IgnoredUpgrades lets a listener ignore requests for HTTP upgrades that no policy allows.
 	IgnoredUpgrades = 8
-	// Draining allows the drain of a member cluster.
+	// Draining allows draining a member cluster.
 	Draining = 9
 	// GlobalPolicies allows AccessPolicies for all clusters, and the labels of clusters and Gateways that they select.
 	GlobalPolicies = 9
-	// Overflowing lets an endpoints record count the pods that are not ready, whose requests other clusters take.
+	// Overflowing lets an endpoints record count the pods that are not ready, so that other clusters can take their
+	// requests.
 	Overflowing = 9
-	// ClientAddresses lets a policy say that it counts addresses, and its status that a Service hides them. A Gateway
-	// without valid parameters gets their valid fields, and a change of trusted ranges drains all connections.
+	// ClientAddresses lets a policy say that it counts client addresses, and lets its status say that a Service hides
+	// these addresses. A Gateway with invalid parameters uses their valid fields, and a change of the trusted ranges
+	// drains all connections.
 	ClientAddresses = 10
-	// Writers lets the leader name other replicas to write the statuses and run the fleets of member clusters.
+	// Writers lets the leader assign other replicas to write the statuses and run the fleets of member clusters.
 	Writers = 10
-	// RequestBudgets bounds the work that a namespace's settings cost each request, and their copies for hostnames.
+	// RequestBudgets bounds the work that a namespace's settings add to each request, and the number of copies of these
+	// settings for different hostnames.
 	RequestBudgets = 10
-	// RequiredClaims lets a rule refuse a session that lacks a claim.
+	// RequiredClaims lets a rule deny a session that lacks a token claim.
 	RequiredClaims = 10
-	// Challenges lets a policy with several ways to enter name them all in a 401, and try a session beside a token.
+	// Challenges lets a policy with several authentication methods name them all in a 401 response, and try a session
+	// as well as a token.
 	Challenges = 10
-	// RelayedChecks sends the checks of ExternalAuth filters through the asker, which earlier bootstraps cannot do.
+	// RelayedChecks sends the auth checks of ExternalAuth filters through the forward-auth listener. Proxies with an
+	// earlier bootstrap cannot do that.
 	RelayedChecks = 10
-	// UnloggedQueries keeps the queries that may hold credentials out of logs and spans, whoever answers.
+	// UnloggedQueries keeps query strings that may hold credentials out of logs and spans, whichever filter or route
+	// answers.
 	UnloggedQueries = 10
-	// ReportedHeaders names the headers that a reporting login would set.
+	// ReportedHeaders names the headers that authentication in Report mode would set if it were enforced.
 	ReportedHeaders = 10
-	// Watermarks lets a write say what it was compiled from, so that the next owner of its shard need not list.
+	// Watermarks lets a write say what it was compiled from, so that the shard's next owner need not list the objects
+	// again.
 	Watermarks = 10
-	// Causes lets a problem name its code, its cause and its field, and a rollback its terms.
+	// Causes lets a problem name its code, cause and field, and lets a rollback name its version and note.
 	Causes = 10
 	// SettingStates lets a setting say whether it switches its field on or off.
 	SettingStates = 10
@@ -140,10 +154,11 @@ const (
 	Newest = 10
 )
 
-// Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.
+// Reported returns the level of a replica or proxy that reported n. A replica or proxy that reports no level supports
+// Oldest.
 func Reported(n int) int { return max(n, Oldest) }
 
-// Parse is like Reported, for a number in a header or URL.
+// Parse is like Reported, but for a number in a header or URL.
 func Parse(text string) int {
 	n, err := strconv.Atoi(text)
 	if err != nil {
@@ -152,25 +167,25 @@ func Parse(text string) int {
 	return Reported(n)
 }
 
-// Needs returns the level that a reader of v must support: the highest one among the fields that are set.
-func Needs(v any) int { return needs(reflect.ValueOf(v)) }
+// Needs returns the level that a reader of v must support: the highest level among the fields that are set.
+func Needs(v any) int { return neededLevel(reflect.ValueOf(v)) }
 
-func needs(v reflect.Value) int {
+func neededLevel(v reflect.Value) int {
 	if !v.IsValid() || Highest(v.Type()) == Oldest {
 		return Oldest
 	}
 	level := Oldest
 	switch v.Kind() {
 	case reflect.Pointer:
-		return needs(v.Elem())
+		return neededLevel(v.Elem())
 	case reflect.Slice, reflect.Array, reflect.Map:
 		for _, element := range v.Seq2() {
-			level = max(level, needs(element))
+			level = max(level, neededLevel(element))
 		}
 	case reflect.Struct:
 		for field, value := range v.Fields() {
 			if !value.IsZero() {
-				level = max(level, OfField(field), needs(value))
+				level = max(level, OfField(field), neededLevel(value))
 			}
 		}
 	}
@@ -190,19 +205,19 @@ func OfField(f reflect.StructField) int {
 	return n
 }
 
-var highestOf sync.Map // reflect.Type -> int
+var highestLevelCache sync.Map // maps a reflect.Type to its highest level
 
 // Highest returns the highest level that any value of a type can need.
 func Highest(t reflect.Type) int {
-	if level, ok := highestOf.Load(t); ok {
+	if level, ok := highestLevelCache.Load(t); ok {
 		return level.(int)
 	}
-	level := highest(t, map[reflect.Type]bool{})
-	highestOf.Store(t, level)
+	level := highestLevel(t, map[reflect.Type]bool{})
+	highestLevelCache.Store(t, level)
 	return level
 }
 
-func highest(t reflect.Type, seen map[reflect.Type]bool) int {
+func highestLevel(t reflect.Type, seen map[reflect.Type]bool) int {
 	if seen[t] {
 		return Oldest
 	}
@@ -210,10 +225,10 @@ func highest(t reflect.Type, seen map[reflect.Type]bool) int {
 	level := Oldest
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return highest(t.Elem(), seen)
+		return highestLevel(t.Elem(), seen)
 	case reflect.Struct:
 		for field := range t.Fields() {
-			level = max(level, OfField(field), highest(field.Type, seen))
+			level = max(level, OfField(field), highestLevel(field.Type, seen))
 		}
 	}
 	return level

@@ -1,7 +1,7 @@
-// Package jwks reduces a set of keys to the public signing keys that Envoy accepts.
+// Package jwks reduces a JSON Web Key Set to the public signing keys that Envoy accepts.
 //
-// Envoy rejects a whole route configuration for one key set that it cannot read, and routes are stored unsealed. So
-// each key is parsed and written anew. No error quotes its input, which may be a private key.
+// Envoy rejects a whole route configuration if it cannot parse one key set, and routes are stored unencrypted. So this
+// package parses and re-encodes each key. Errors never quote the input, which may be a private key.
 package jwks
 
 import (
@@ -27,13 +27,13 @@ const MaxKeys = 32
 var ErrEmpty = errors.New("has no public key for signatures: add an RSA, ECDSA or Ed25519 key")
 
 var (
-	errSecret    = errors.New("is private or symmetric: keep it secret, and give only public keys")
-	errMalformed = errors.New("is malformed, or no key of ECDSA, Ed25519 or RSA up to 4096 bits: replace it")
-	errNoSigning = errors.New("is not for signatures")
+	errPrivateKey    = errors.New("is private or symmetric: keep it secret, and give only public keys")
+	errMalformed     = errors.New("is malformed, or no key of ECDSA, Ed25519 or RSA up to 4096 bits: replace it")
+	errNotSigningKey = errors.New("is not for signatures")
 )
 
-// Parse returns the JSON Web Key Set (RFC 7517) for keys that a user wrote: such a set, or public keys and
-// certificates in PEM. It ignores keys for encryption. Any other key that cannot be used is an error.
+// Parse converts user-supplied keys to a JSON Web Key Set (RFC 7517). The input is either a key set, or public keys and
+// certificates in PEM. Parse ignores encryption keys. Any other key that cannot be used is an error.
 func Parse(text []byte) ([]byte, error) {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return parseSet(text, true)
@@ -45,16 +45,16 @@ func Parse(text []byte) ([]byte, error) {
 		if block == nil {
 			return nil, errors.New("has a malformed PEM block: correct it")
 		}
-		key, err := ofPEM(block)
+		key, err := keyFromPEM(block)
 		if err != nil {
 			return nil, fmt.Errorf("has a key (number %d) that %w", i+1, err)
 		}
 		keys = append(keys, key)
 	}
-	return encode(keys)
+	return encodeSet(keys)
 }
 
-// Filter returns the usable keys of a set that a provider publishes.
+// Filter returns the usable keys of a key set that an identity provider publishes, and drops the other keys.
 func Filter(text []byte) ([]byte, error) { return parseSet(text, false) }
 
 func parseSet(text []byte, strict bool) ([]byte, error) {
@@ -64,17 +64,17 @@ func parseSet(text []byte, strict bool) ([]byte, error) {
 	}
 	var keys []jose.JSONWebKey
 	for i, raw := range set.Keys {
-		switch key, err := ofJSON(raw); {
+		switch key, err := keyFromJSON(raw); {
 		case err == nil:
 			keys = append(keys, key)
-		case strict && !errors.Is(err, errNoSigning):
+		case strict && !errors.Is(err, errNotSigningKey):
 			return nil, fmt.Errorf("has a key (number %d) that %w", i+1, err)
 		}
 	}
-	return encode(keys)
+	return encodeSet(keys)
 }
 
-func encode(keys []jose.JSONWebKey) ([]byte, error) {
+func encodeSet(keys []jose.JSONWebKey) ([]byte, error) {
 	if len(keys) == 0 {
 		return nil, ErrEmpty
 	}
@@ -84,7 +84,7 @@ func encode(keys []jose.JSONWebKey) ([]byte, error) {
 	return json.Marshal(jose.JSONWebKeySet{Keys: keys})
 }
 
-func ofJSON(raw []byte) (key jose.JSONWebKey, _ error) {
+func keyFromJSON(raw []byte) (key jose.JSONWebKey, _ error) {
 	var members map[string]any
 	if json.Unmarshal(raw, &members) != nil {
 		return key, errMalformed
@@ -92,9 +92,9 @@ func ofJSON(raw []byte) (key jose.JSONWebKey, _ error) {
 	alg, _ := members["alg"].(string)
 	switch {
 	case members["d"] != nil || members["k"] != nil:
-		return key, errSecret
+		return key, errPrivateKey
 	case members["use"] == "enc" || strings.HasPrefix(alg, "RSA-OAEP") || strings.HasPrefix(alg, "ECDH-"):
-		return key, errNoSigning
+		return key, errNotSigningKey
 	}
 	// Certificates play no part in verification, and some providers publish thumbprints that do not match them.
 	for _, name := range []string{"x5c", "x5t", "x5t#S256", "x5u"} {
@@ -104,13 +104,13 @@ func ofJSON(raw []byte) (key jose.JSONWebKey, _ error) {
 	if err != nil || key.UnmarshalJSON(raw) != nil || len(key.KeyID) > 256 {
 		return key, errMalformed
 	}
-	return jose.JSONWebKey{Key: key.Key, KeyID: key.KeyID, Algorithm: key.Algorithm}, check(key)
+	return jose.JSONWebKey{Key: key.Key, KeyID: key.KeyID, Algorithm: key.Algorithm}, checkKey(key)
 }
 
-func ofPEM(block *pem.Block) (key jose.JSONWebKey, err error) {
+func keyFromPEM(block *pem.Block) (key jose.JSONWebKey, err error) {
 	switch {
 	case strings.Contains(block.Type, "PRIVATE"):
-		return key, errSecret
+		return key, errPrivateKey
 	case block.Type == "CERTIFICATE":
 		var certificate *x509.Certificate
 		if certificate, err = x509.ParseCertificate(block.Bytes); err == nil {
@@ -124,11 +124,11 @@ func ofPEM(block *pem.Block) (key jose.JSONWebKey, err error) {
 	if err != nil {
 		return key, errMalformed
 	}
-	return key, check(key)
+	return key, checkKey(key)
 }
 
-// check applies Envoy's rules for a key, and bounds the work of one verification.
-func check(key jose.JSONWebKey) error {
+// checkKey applies Envoy's rules for a key, and limits the cost of verifying one signature.
+func checkKey(key jose.JSONWebKey) error {
 	var algorithms []string
 	switch k := key.Key.(type) {
 	case *rsa.PublicKey:

@@ -4,23 +4,23 @@ package kinds
 
 import "github.com/fleetgate/fleetgate/translate/internal/backendref"
 
-// The traits of the kinds that a backendRef may name. They come from the table in package backendref.
+// The traits of the kinds that a backendRef may name. They are derived from the table in package backendref.
 const (
 	// Backend means that a backendRef may name an object of the kind.
 	Backend Trait = 1 << (iota + 16)
-	// Imported means that the endpoints come from the exports of member clusters.
+	// Imported means that the endpoints come from the ServiceExports of member clusters.
 	Imported
 	// OwnEndpoints means that the endpoints are compiled from objects of the backend's own cluster.
 	OwnEndpoints
-	// OwnPort means that the object has one port, so a reference names none.
+	// OwnPort means that the object defines a single port, so a reference does not need to name a port.
 	OwnPort
 	// MustExist means that a reference is valid only while the object exists in the same cluster.
 	MustExist
-	// Assumable means that `fleetgate translate` may assume an object that the manifests lack.
+	// Assumable means that `fleetgate translate` may assume that the object exists if the manifests do not include it.
 	Assumable
 )
 
-// backendTraits returns the traits that follow from a kind's row in the table of backends.
+// backendTraits returns the traits that a kind has according to the table in package backendref.
 func backendTraits(group, name string) (traits Trait) {
 	b, isBackend := backendref.Find(group, name)
 	for trait, has := range map[Trait]bool{

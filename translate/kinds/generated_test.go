@@ -26,7 +26,7 @@ type schema struct {
 // API server would drop a field that only the Go type has.
 func TestGeneratedCRDsHaveTheFieldsOfTheirTypes(t *testing.T) {
 	for _, k := range All() {
-		if k.object.PkgPath() != reflect.TypeFor[policyv1.AccessPolicy]().PkgPath() {
+		if k.objectType.PkgPath() != reflect.TypeFor[policyv1.AccessPolicy]().PkgPath() {
 			continue
 		}
 		var crd struct {
@@ -43,7 +43,7 @@ func TestGeneratedCRDsHaveTheFieldsOfTheirTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		spec, _ := k.object.FieldByName("Spec")
+		spec, _ := k.objectType.FieldByName("Spec")
 		compareFields(t, k.Name+".spec", spec.Type, crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"])
 	}
 }
@@ -91,7 +91,7 @@ func fieldsOf(of reflect.Type) map[string]reflect.Type {
 func TestOwnCRDsSuitTheOldestKubernetes(t *testing.T) {
 	later := regexp.MustCompile(`\b(isIP|ip|isCIDR|cidr|isSemver|semver|format\.\w+)\(`)
 	for _, k := range All() {
-		if k.Group != own {
+		if k.Group != fleetgateGroup {
 			continue
 		}
 		text, err := deploy.CRDs.ReadFile("crds/" + k.Group + "_" + k.Resource + ".yaml")

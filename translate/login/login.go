@@ -1,5 +1,5 @@
-// Package login has what the compiler tells the agent about identity providers. Proxies of other releases read it, so
-// fields may be added, but never change their meaning.
+// Package login defines the identity provider settings that the compiler sends to the agent. Agents of other releases
+// read them, so fields may be added, but existing fields must keep their meaning.
 package login
 
 import (
@@ -11,33 +11,33 @@ import (
 	"github.com/fleetgate/fleetgate/translate/address"
 )
 
-// Check is the name of the agent's checker. It gets Settings, and a Client as credentials.
+// Check is the name of the agent's OIDC checker. The checker receives Settings, and a Client as its credentials.
 const Check = "oidc"
 
 // ClaimsHeader carries a user's claims from the agent to the next filter, as a google.protobuf.Value in base64.
 const ClaimsHeader = "x-fleetgate-claims"
 
-// PayloadNamespace is the namespace of dynamic metadata in which JWT and OIDC leave the claims of a request. The key is
-// the policy's NAMESPACE/NAME.
+// PayloadNamespace is the dynamic metadata namespace in which JWT and OIDC authentication store a request's claims. The
+// key is the policy's NAMESPACE/NAME.
 const PayloadNamespace = "envoy.filters.http.jwt_authn"
 
-// KeysPath is where the agent returns the public keys at the URL in the parameter url. The parameter ca may name
-// credentials with the authorities to trust.
+// KeysPath is the agent's HTTP path that serves the public keys from the URL in the query parameter url. The optional
+// parameter ca names the secret that holds the CA certificates to trust.
 const KeysPath = "/keys"
 
-// ScopeClaims hold words with spaces between them (RFC 8693, 4.2).
+// ScopeClaims lists the claims whose value is a space-separated list (RFC 8693, 4.2).
 var ScopeClaims = []string{"scope", "scp"}
 
-// Client is the sealed part of a login.
+// Client is the confidential part of an OIDC configuration. It is stored encrypted.
 type Client struct {
 	Issuer      string `json:"issuer"`
 	ID          string `json:"id"`
 	Secret      string `json:"secret"`
-	Authorities []byte `json:"authorities,omitempty"` // PEM; none = those of the system
+	Authorities []byte `json:"authorities,omitempty"` // PEM; empty means the system's CAs
 	CookieKey   []byte `json:"cookieKey"`             // 32 bytes
 }
 
-// Settings are the part of a login that routes hold.
+// Settings is the part of an OIDC configuration that is stored in routes.
 type Settings struct {
 	Policy          string   `json:"policy"` // NAMESPACE/NAME
 	CallbackPath    string   `json:"callback"`
@@ -45,22 +45,24 @@ type Settings struct {
 	AfterLogoutPath string   `json:"afterLogout,omitempty"`
 	Headers         []Header `json:"headers,omitempty"`
 	Session         Contents `json:"session"`
-	// Seconds is the time after a login at which its session ends, 0 = DefaultLifetime.
+	// Seconds is the lifetime of a session, counted from the login. Zero means DefaultLifetime.
 	Seconds int64 `json:"seconds,omitempty"`
-	// Challenge is the WWW-Authenticate of a 401, "" = none. PasswordChallenge precedes it, except for browsers.
+	// Challenge is the WWW-Authenticate value of a 401 response, if any. PasswordChallenge is sent before it, except to
+	// browsers.
 	Challenge         string `json:"challenge,omitempty"`
 	PasswordChallenge string `json:"passwordChallenge,omitempty"`
 }
 
-// DefaultLifetime is the time after a login at which its session ends, unless the policy states one.
+// DefaultLifetime is the lifetime of a session, counted from the login, if the policy does not set one.
 const DefaultLifetime = 24 * time.Hour
 
-// Contents say what a session holds. A session with other contents is not valid.
+// Contents describes what a session holds. A session that was created with different Contents is invalid.
 type Contents struct {
 	Scopes      []string   `json:"scopes"`
-	Claims      [][]string `json:"claims"`                // the keys that lead to each claim that the policy reads
+	Claims      [][]string `json:"claims"`                // key path of each claim that the policy reads
 	AccessToken bool       `json:"accessToken,omitempty"` // the access token is forwarded
-	// Denying are those of Claims that count against a user, so it must be certain that they are absent.
+	// Denying lists the Claims that can get a user denied or limited. The agent must be certain that such a claim is
+	// absent before it treats the claim as absent.
 	Denying [][]string `json:"denying,omitempty"`
 }
 
@@ -70,9 +72,10 @@ type Header struct {
 	Claim []string `json:"claim"`
 }
 
-// CheckURL returns why a URL cannot belong to a provider. Plain HTTP would let others on the network replace keys, and
-// let a policy's author send requests to the Services of other namespaces. It is only for loopback, where that is
-// allowed. The addresses of a name must be checked when it is resolved.
+// CheckURL returns an error if u is not acceptable as an identity provider's URL. Plain HTTP would let an attacker on
+// the network replace keys, and let a policy's author send requests to Services in other namespaces. So HTTP is allowed
+// only for loopback addresses, and only if loopback is set. The caller must check the addresses of a hostname when it
+// resolves the name.
 func CheckURL(u *url.URL, loopback bool) error {
 	switch kind := address.ReservedHost(u.Hostname()); {
 	case u.User != nil:

@@ -2,13 +2,14 @@ package record
 
 import "slices"
 
-// The kinds of the policies of the group fleetgate.io that have a record of their own.
+// The policy kinds in the group fleetgate.io that have their own record.
 const (
 	AccessPolicy  = "AccessPolicy"
 	TrafficPolicy = "TrafficPolicy"
 )
 
-// HasTargets reports whether the record of a policy of this kind has Targets, and is listed in their records.
+// HasTargets reports whether policies of this kind have Targets in their record, and are listed in the records of their
+// targets.
 func HasTargets(kind string) bool { return kind == AccessPolicy || kind == TrafficPolicy }
 
 // PoliciesIn returns the policies that a decoded record lists.
@@ -28,7 +29,8 @@ func (a Attached) Key(cluster string) Key {
 		Name: Join(a.Policy.Kind, a.Policy.Name)}
 }
 
-// StepsOf returns how many slots the AccessPolicies of a rule take before and after its ExternalAuth filters.
+// StepsOf returns how many filter slots a rule's AccessPolicies occupy before and after the rule's ExternalAuth
+// filters.
 func (r *Route) StepsOf(rule int) (before, after int) {
 	for _, a := range r.Policies {
 		if a.Guard == nil || !slices.Contains(a.Rules, rule) {

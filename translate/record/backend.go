@@ -16,16 +16,16 @@ const (
 	FieldSendTo         = "sendTo"
 )
 
-// Role says how Envoy calls a server by itself.
+// Role says how Envoy calls a backend that it sends its own requests to, such as an authorization server.
 type Role string
 
 // The roles.
 const (
 	RoleServer  Role = backendref.RoleServer  // Envoy calls the backend directly, as for ExternalAuth
-	RoleForward Role = backendref.RoleForward // Envoy calls the backend through the asker, for forward authentication
+	RoleForward Role = backendref.RoleForward // Envoy calls the backend through its forward-auth listener
 )
 
-// Role returns the role in the name of a backend, where it precedes the consumer; "" = the name has none.
+// Role returns the role that is encoded in a backend's name, before the consumer, or "" if the name has no role.
 func (k Key) Role() Role {
 	name, _ := backendref.Parse(k.Name)
 	return Role(name.Role)
@@ -37,17 +37,18 @@ func (k Key) Takes(field string) bool {
 	switch {
 	case name.Consumer == backendref.ConsumerUDP:
 		return false
-	case backendref.Named(name.Kind).Settings[field] == backendref.No: // A field of a later release has no answer.
+	case backendref.Named(name.Kind).Settings[field] == backendref.No:
+		// A field from a later release is not in the table.
 		return false
 	case name.Mirror:
-		return field == FieldProxyProtocol // its own limits keep it from slowing clients down
+		return field == FieldProxyProtocol // A mirror keeps its own limits, so that it cannot slow clients down.
 	default:
 		return name.Consumer != backendref.ConsumerTCP || field != FieldIdleTimeout
 	}
 }
 
-// BackendLabels cuts a result of ClusterName into the labels of metrics. variant is all that follows the port, and is
-// empty for an Envoy cluster that is no backend.
+// BackendLabels splits a result of ClusterName into metric labels. variant is everything after the port, and is empty
+// for an Envoy cluster that is not a backend.
 func BackendLabels(cluster string) (namespace, kind, name, port, variant string) {
 	_, namespace, text, _ := backendref.CutCluster(cluster)
 	kind, name, port, variant = backendref.Labels(text)

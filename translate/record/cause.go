@@ -2,16 +2,16 @@
 
 package record
 
-// Cause is the object that causes a problem. It is in the cluster of the object that has the problem, unless it is a
-// global policy.
+// Cause identifies the object that causes a problem. It is in the same cluster as the object that has the problem,
+// unless it is a global policy.
 type Cause struct {
-	Kind      string `json:"kind,omitempty"` // "" = a Gateway or a ListenerSet, with CodeParentNotFound
+	Kind      string `json:"kind,omitempty"` // "" with CodeParentNotFound means a Gateway or a ListenerSet
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
-	Part      string `json:"part,omitempty"` // a port or a listener, "" = the whole object
+	Part      string `json:"part,omitempty"` // a port or a listener; "" for the whole object
 }
 
-// The codes of problems. They are stored, and the admin API sends them: never change or reuse one.
+// The problem codes. They are stored, and the admin API sends them, so never change or reuse a code.
 const (
 	// CodeReferentNotFound means that the cause does not exist, or cannot be read.
 	CodeReferentNotFound = "ReferentNotFound"
@@ -19,7 +19,7 @@ const (
 	CodeReferentInvalid = "ReferentInvalid"
 	// CodeNoReferenceGrant means that no ReferenceGrant allows the reference to the cause.
 	CodeNoReferenceGrant = "NoReferenceGrant"
-	// CodeUnresolvedRefs means that the object is not accepted because of its condition ResolvedRefs.
+	// CodeUnresolvedRefs means that the object is not accepted because its ResolvedRefs condition is False.
 	CodeUnresolvedRefs = "UnresolvedRefs"
 	// CodeClassNotFound means that the cause, a GatewayClass, does not exist.
 	CodeClassNotFound = "ClassNotFound"
@@ -32,25 +32,27 @@ const (
 	// CodePolicyInvalid means that requests are denied because the cause, an AccessPolicy, is invalid.
 	CodePolicyInvalid = "PolicyInvalid"
 	// CodeSectionNotFound means that requests are denied because an AccessPolicy names a section that does not exist.
-	// That policy is the cause, except in its own problem.
+	// The cause is that policy, except in the problem that is reported on the policy itself.
 	CodeSectionNotFound = "SectionNotFound"
 	// CodeListenerClosed means that the cause, a listener, cannot enforce its AccessPolicies and denies all requests.
 	CodeListenerClosed = "ListenerClosed"
-	// CodeAddressesUnknown means that the cause, a global policy, denies all requests for lack of client addresses.
+	// CodeAddressesUnknown means that the cause, a global policy, denies all requests because client addresses are
+	// unknown.
 	CodeAddressesUnknown = "AddressesUnknown"
 	// CodeTargetNotServed means that no Gateway serves any target of a policy.
 	CodeTargetNotServed = "TargetNotServed"
 	// CodeTargetNotAccepted means that a parent does not accept the route that a policy targets.
 	CodeTargetNotAccepted = "TargetNotAccepted"
-	// CodeSettingWithheld means that a field of a policy does not apply to the requests that proxies send to a server.
+	// CodeSettingWithheld means that a policy field does not apply to the requests that Envoy itself sends to an
+	// authorization server or a collector.
 	CodeSettingWithheld = "SettingWithheld"
 )
 
-// CausedBy returns the problem with a code and a cause.
+// CausedBy returns a copy of the problem with the given code and cause.
 func (p Problem) CausedBy(code string, cause Cause) Problem {
 	p.Code, p.Cause = code, cause
 	return p
 }
 
-// AsCause returns the whole object as the cause of a problem.
+// AsCause returns a Cause that refers to the whole object.
 func (o Object) AsCause() Cause { return Cause{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name} }

@@ -6,12 +6,13 @@ import (
 	"slices"
 )
 
-// The reasons of a further problem of a Gateway with invalid parameters, which may have asked for another way to find
-// the addresses of clients.
+// The reasons for an additional problem of a Gateway with invalid parameters. The invalid parameters may have been
+// meant to change how client addresses are determined.
 const (
-	// ReasonAddressesAssumed means that the Gateway finds them as its last valid parameters say.
+	// ReasonAddressesAssumed means that the Gateway determines client addresses according to its last valid parameters.
 	ReasonAddressesAssumed = "ClientAddressesAssumed"
-	// ReasonAddressesUnknown means that it has no such parameters, so whatever reads an address admits nobody.
+	// ReasonAddressesUnknown means that the Gateway has no earlier valid parameters, so every policy that reads the
+	// client address denies all requests.
 	ReasonAddressesUnknown = "ClientAddressesUnknown"
 )
 
@@ -29,16 +30,16 @@ func (g *Guard) ReadsAddress() bool {
 			func(r AccessRule) bool { return len(r.Addresses) > 0 })
 }
 
-// FindsClientsAs reports whether two edges find the addresses of clients in the same way. Both may be nil.
+// FindsClientsAs reports whether e and other determine client addresses in the same way. Either may be nil.
 func (e *Edge) FindsClientsAs(other *Edge) bool {
 	a, b := cmp.Or(e, &Edge{}), cmp.Or(other, &Edge{})
 	return a.TrustedHops == b.TrustedHops && slices.Equal(a.TrustedRanges, b.TrustedRanges) &&
 		a.ProxyProtocol == b.ProxyProtocol
 }
 
-// HidesClients reports whether the Service that Fleetgate creates for a fleet lets a node replace the addresses of
-// clients, with nothing to restore them: for HTTP requests, and for streams, which have no X-Forwarded-For. i may be
-// nil.
+// HidesClients reports whether the Service that Fleetgate creates for a fleet lets a node replace client addresses
+// (SNAT) while nothing restores them. ofRequests is the answer for HTTP requests, and ofStreams for L4 routes, which
+// have no X-Forwarded-For. i may be nil.
 func (i *Infrastructure) HidesClients() (ofRequests, ofStreams bool) {
 	if i == nil {
 		return true, true

@@ -2,6 +2,6 @@
 
 package record
 
-// ConditionDNS says of a route whether its hostnames are published with the addresses of a parent. A Gateway has it
-// only while it is False, because its annotation fleetgate.io/dns cannot be obeyed.
+// ConditionDNS tells whether a route's hostnames are published in DNS with the addresses of a parent. A Gateway has
+// this condition only while it is False, which means that its fleetgate.io/dns annotation cannot be applied.
 const ConditionDNS = "fleetgate.io/DNS"

@@ -2,20 +2,21 @@ package record
 
 import "strings"
 
-// KindEarlier is not the kind of a stored record. A put of this kind replaces an earlier content of a route, a Gateway
-// or a ListenerSet, one that is served in place of the newest, because an object that it refers to has changed.
+// KindEarlier appears only in puts, and never in stored records. Such a put updates an earlier version of a route,
+// Gateway or ListenerSet that is being served instead of the newest version. The update is needed when an object that
+// the earlier version refers to has changed.
 const KindEarlier Kind = "earlier"
 
-// Earlier returns the key of the put that replaces the content of a record that has a hash.
+// Earlier returns the key for a put that replaces the version of record k with the given hash.
 func (k Key) Earlier(hash string) Key {
 	if k.Kind == KindGateway || k.Kind == KindListenerSet {
-		k.Name = string(k.Kind) + "/" + k.Name // that of a route begins with the kind of its object
+		k.Name = string(k.Kind) + "/" + k.Name // A route's name already begins with the kind of its object.
 	}
 	k.Kind, k.Name = KindEarlier, hash+"/"+k.Name
 	return k
 }
 
-// Replaces reverses Earlier.
+// Replaces is the inverse of Earlier. It returns the key and the hash of the version that a put with key k replaces.
 func (k Key) Replaces() (route Key, hash string) {
 	hash, k.Name, _ = strings.Cut(k.Name, "/")
 	k.Kind = KindRoute

@@ -8,10 +8,10 @@ import (
 // The kinds of records that belong to no member cluster. Their keys have only a name, and no shard writes them.
 const (
 	KindGlobal  Kind = "global"  // a GlobalRollout, which the leader writes
-	KindCluster Kind = "cluster" // the ClusterLabels of a member cluster, which the store copies from its entry
+	KindCluster Kind = "cluster" // a member cluster's ClusterLabels, which the store copies from the cluster's entry
 )
 
-// LabelCluster is the label in which each member cluster has its name.
+// LabelCluster is the label that holds the name of each member cluster.
 const LabelCluster = "fleetgate.io/cluster"
 
 // ClusterLabels are the labels that an operator has given a member cluster.
@@ -22,41 +22,44 @@ type ClusterLabels struct {
 
 // GlobalPolicy is one version of an AccessPolicy for all clusters.
 type GlobalPolicy struct {
-	ID string // hash of the other fields, "" = this version is invalid
-	// Attached describes the checks. Its Guard has no Stages: Filters has each HTTP filter as a google.protobuf.Any.
+	ID string // hash of the other fields; "" if this version is invalid
+	// Attached describes the checks. Its Guard has no Stages. Instead, Filters holds each HTTP filter as a
+	// google.protobuf.Any.
 	Attached Attached
 	Filters  [][]byte `json:",omitempty"`
-	// Clusters and Gateways are label selectors in their canonical form, "" = all.
+	// Clusters and Gateways are label selectors in canonical form. An empty selector selects everything.
 	Clusters, Gateways string        `json:",omitempty"`
-	Until              int64         `json:",omitempty"` // Unix seconds, 0 = it does not end
+	Until              int64         `json:",omitempty"` // expiry in Unix seconds; 0 means never
 	Emergency          bool          `json:",omitempty"`
 	Soak               time.Duration `json:",omitempty"`
 }
 
-// GlobalRollout says which version of a global policy each fleet runs. Whatever it does not name gets the newest one,
-// so a new cluster is protected without a further write.
+// GlobalRollout says which version of a global policy each fleet runs. Clusters and fleets that it does not list get
+// the newest version, so a new cluster is protected without another write.
 type GlobalRollout struct {
-	Source Key          `json:",omitempty" level:"9"` // record of the AccessPolicy
-	Newest GlobalPolicy `json:",omitempty" level:"9"` // its last valid version
+	Source Key          `json:",omitempty" level:"9"` // key of the AccessPolicy's record
+	Newest GlobalPolicy `json:",omitempty" level:"9"` // the policy's last valid version
 
 	// The other fields are empty once the rollout has finished.
 
-	// Before has the ID of the version that was in force when the rollout began, "" = none: by fleet, else by cluster,
-	// else under the key "". Earlier has these versions.
+	// Before holds the ID of the version that was in force when the rollout began, or "" if there was none. It is
+	// looked up by fleet, then by cluster, then under the key "". Earlier holds the versions with these IDs.
 	Before  map[string]string `json:",omitempty" level:"9"`
 	Earlier []GlobalPolicy    `json:",omitempty" level:"9"`
-	// Reached are the clusters that have had their turn, of which the last still has it. Waiting are the next ones.
+	// Reached lists the clusters that the rollout has reached. The last of them is the current stage. Waiting lists the
+	// remaining clusters.
 	Reached []string `json:",omitempty" level:"9"`
 	Waiting []string `json:",omitempty" level:"9"`
-	Since   int64    `json:",omitempty" level:"9"` // Unix seconds at which the present turn began
-	// Crashes counts the crashes that proxies had at that time. It lists all connected ones of the present turn.
+	Since   int64    `json:",omitempty" level:"9"` // start of the current stage, in Unix seconds
+	// Crashes holds each proxy's crash count at the start of the current stage. It lists all connected proxies of that
+	// stage.
 	Crashes map[string]int `json:",omitempty" level:"9"`
-	// Failed says by fleet why it has gone back to its earlier version.
+	// Failed maps each fleet that was rolled back to its earlier version to the reason.
 	Failed map[string]string `json:",omitempty" level:"9"`
 }
 
-// VersionOf returns the version that is in force for a fleet, whether or not it selects it; nil = none. It is the only
-// place that decides this. The fleet "" stands for any new one of the cluster.
+// VersionOf returns the version that is in force for a fleet, or nil if there is none. It does not check whether that
+// version selects the fleet. No other code makes this decision. The fleet "" stands for any new fleet in the cluster.
 func (r *GlobalRollout) VersionOf(cluster, fleet string) *GlobalPolicy {
 	if r.Failed[fleet] == "" && !slices.Contains(r.Waiting, cluster) {
 		return &r.Newest

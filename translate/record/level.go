@@ -14,8 +14,8 @@ var ErrNewer = errors.New("it was written by a newer version of Fleetgate")
 // Known reports whether this build knows the kind.
 func (k Kind) Known() bool { return newValue(k) != nil }
 
-// Needs returns the format level that a reader of a payload must support. It decodes the payload only if its kind has
-// fields of several levels.
+// Needs returns the format level that a reader needs to understand a payload. It decodes the payload only if the record
+// kind has fields of several levels.
 func Needs(kind Kind, payload []byte) int {
 	v := newValue(kind)
 	if v == nil || format.Highest(reflect.TypeOf(v)) == format.Oldest {
@@ -27,8 +27,8 @@ func Needs(kind Kind, payload []byte) int {
 	return format.Needs(v)
 }
 
-// ObjectIn returns the object that a payload was compiled from. It returns the zero Object, which differs from every
-// real one, for an invalid payload and for kinds that do not store their object.
+// ObjectIn returns the object that a payload was compiled from. For an invalid payload, and for kinds that do not store
+// their object, it returns the zero Object, which equals no real object.
 func ObjectIn(payload []byte) Object {
 	var v struct{ Object Object }
 	_ = Unmarshal(payload, &v)

@@ -2,33 +2,33 @@ package record
 
 import "time"
 
-// ConditionHTTP3 says of an HTTPS listener whether it is served over HTTP/3, if its fleet asks for that.
+// ConditionHTTP3 tells whether an HTTPS listener is served over HTTP/3. It is present only if the fleet enables HTTP/3.
 const ConditionHTTP3 = "fleetgate.io/HTTP3"
 
-// HTTP3 asks for a QUIC listener beside each HTTPS port.
+// HTTP3 enables a QUIC listener next to each HTTPS port.
 type HTTP3 struct {
-	Advertised map[int32]int32 `json:",omitempty"` // the ports that clients see, where they differ from the listeners'
-	// BypassProxies serves it despite Edge.TrustedHops, which then applies only to TCP.
+	Advertised map[int32]int32 `json:",omitempty"` // ports that clients see, if they differ from the listener's port
+	// BypassProxies serves HTTP/3 even if Edge.TrustedHops is set. TrustedHops then applies only to TCP.
 	BypassProxies bool `json:",omitempty" level:"8"`
 }
 
-// TLS restricts the handshakes of clients. Empty fields have their defaults.
+// TLS restricts the TLS handshakes of clients. Empty fields use their defaults.
 type TLS struct {
 	MinVersion, MaxVersion string   `json:",omitempty"` // such as "1.3"
 	CipherSuites, Curves   []string `json:",omitempty"`
 }
 
-// ForwardCertificate passes the validated certificates of clients on to backends.
+// ForwardCertificate configures how validated client certificates are forwarded to backends.
 type ForwardCertificate struct {
 	Details []string `json:",omitempty"` // Subject, URI, DNS, Cert, Chain
 }
 
-// ClientTimeouts limit how long HTTP clients may take. nil = the default, 0 = no limit.
+// ClientTimeouts holds the timeouts for HTTP clients. Nil means the default, and zero means no limit.
 type ClientTimeouts struct {
 	Idle, RequestHeaders, Request, StreamIdle, MaxConnectionAge *time.Duration `json:",omitempty"`
 }
 
-// ClientKeepalive is the TCP keepalive of clients' connections. 0 = the default.
+// ClientKeepalive configures TCP keepalive for client connections. Zero means the default.
 type ClientKeepalive struct {
 	IdleSeconds, IntervalSeconds, Probes uint32 `json:",omitempty"`
 }

@@ -5,64 +5,69 @@ import (
 	"slices"
 )
 
-// Attached is an AccessPolicy, a TrafficPolicy or a RouteFilter in the record of an object that it applies to.
+// Attached describes an AccessPolicy, TrafficPolicy or RouteFilter within the record of an object that it applies to.
 type Attached struct {
 	Policy  Object
-	Section string `json:",omitempty"` // the listener, rule or port that it targets, "" = the whole object
-	// Rules are the indices of the rules of a route in which it takes part.
+	Section string `json:",omitempty"` // the targeted listener, rule or port; "" for the whole object
+	// Rules lists the indices of the route rules that the policy applies to.
 	Rules    []int     `json:",omitempty"`
 	Settings []Setting `json:",omitempty"`
-	Guard    *Guard    `json:",omitempty"` // set for an AccessPolicy, and only then
+	Guard    *Guard    `json:",omitempty"` // set only for an AccessPolicy
 }
 
-// Setting is one field of a policy. In the record of a route, its effect is part of the matches instead.
+// Setting is one field of a policy. In a route's record, the compiled configuration is in the matches and not in the
+// Setting.
 type Setting struct {
 	Field  string // as in the spec, such as "authentication.jwt"
-	Value  string // only for people; never a credential
+	Value  string // for display only; never a credential
 	Filter string `json:",omitempty"` // the HTTP filter that Config is for
 	Config []byte `json:",omitempty"` // google.protobuf.Any
-	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction: fields for routes that forward
-	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that it changes for backends: see envoy.Tune.
+	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction with fields for forwarding routes
+	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that the setting changes for backends: see
+	// envoy.Tune.
 	Cluster []byte `json:",omitempty"`
-	// On or Off is set for the fields that Enabled answers for. Read them through Enabled.
+	// On or Off is set for the fields for which Enabled is defined. Use Enabled to read them.
 	On  bool `json:",omitempty" level:"10"`
 	Off bool `json:",omitempty" level:"10"`
 }
 
-// Guard is what an AccessPolicy makes requests pass.
+// Guard is a compiled AccessPolicy: the checks that requests must pass.
 type Guard struct {
-	// Digest changes whenever the checks do, be it with the policy or with keys from a ConfigMap.
+	// Digest changes whenever the checks change, whether through the policy or through keys from a ConfigMap.
 	Digest string `json:",omitempty"`
-	// Steps is the number of slots that it takes in a rule before the rule's ExternalAuth filters, and Quota says
-	// whether it takes one more after them.
+	// Steps is the number of filter slots that the policy occupies before a rule's ExternalAuth filters. Quota means
+	// that it occupies one more slot after them, for global rate limits.
 	Steps int  `json:",omitempty"`
 	Quota bool `json:",omitempty"`
-	// Stages are the configurations of consecutive slots, each a google.protobuf.Any. A route has them in its matches.
+	// Stages holds the configurations of consecutive filter slots, each a google.protobuf.Any. A route stores them in
+	// its matches instead.
 	Stages        [][]byte   `json:",omitempty"`
-	Addresses     *Addresses `json:",omitempty"` // checked for streams, which have no HTTP filters
+	Addresses     *Addresses `json:",omitempty"` // checked for L4 routes, which have no HTTP filters
 	Authenticates bool       `json:",omitempty"` // the policy requires credentials, which only HTTP can carry
-	Refs          []Key      `json:",omitempty"` // backends and sealed credentials that the stages use
-	Problem       *Problem   `json:",omitempty"` // why nobody may enter, nil = the stages decide
-	// Headers says what the stages do with the headers of a request, nil = nothing, or it is not known.
+	Refs          []Key      `json:",omitempty"` // backends and encrypted credentials that the stages use
+	Problem       *Problem   `json:",omitempty"` // why all requests are denied; nil if the stages decide
+	// Headers lists the request headers that the stages use. Nil means that there are none, or that they are unknown.
 	Headers *GuardHeaders `json:",omitempty" level:"8"`
-	// Rules and Anonymous repeat what the stages do, for explanations. Anonymous is a marshalled
-	// envoy.config.rbac.v3.Principal for the requests that need no credentials.
+	// Rules and Anonymous describe what the stages do, for explanations. Anonymous is a marshalled
+	// envoy.config.rbac.v3.Principal that matches the requests that need no credentials.
 	Rules     []AccessRule `json:",omitempty" level:"8"`
 	Anonymous []byte       `json:",omitempty" level:"8"`
-	// Exceptions are the entries of skipAuthentication. Limits are the rate limits, if one of them has a match.
+	// Exceptions holds the entries of skipAuthentication. Limits holds the rate limits, but only if at least one has a
+	// match.
 	Exceptions []AccessRule `json:",omitempty" level:"8"`
 	Limits     []AccessRule `json:",omitempty" level:"8"`
 	// CountsAddresses means that a rate limit counts each address separately.
 	CountsAddresses bool `json:",omitempty" level:"10"`
-	// Trial is set for a reporting policy that runs.
+	// Trial is set for a policy that is running in Report mode.
 	Trial *Trial `json:",omitempty" level:"8"`
-	// Reports means that the policy refuses nothing, and replaces no other. Such a policy has no Problem: Idle says why
-	// it does not run, or not in all rules.
+	// Reports means that the policy is in Report mode: it denies nothing, and overrides no other policy. Such a policy
+	// never has a Problem. Instead, Idle says why it does not run in some or all rules.
 	Reports bool   `json:",omitempty" level:"8"`
 	Idle    string `json:",omitempty" level:"8"`
 }
 
-// Trial has the fields that the Guard of a reporting policy would have if it were enforced, for explanations.
+// Trial holds the fields that the Guard of a policy in Report mode would have if it were enforced. Explanations use
+// them.
 type Trial struct {
 	Addresses *Addresses   `json:",omitempty"`
 	Rules     []AccessRule `json:",omitempty"`
@@ -70,12 +75,12 @@ type Trial struct {
 	Limits    []AccessRule `json:",omitempty"`
 }
 
-// AccessRule is a rule, an exception or a rate limit of an AccessPolicy.
+// AccessRule describes a rule, a skipAuthentication entry (an exception) or a rate limit of an AccessPolicy.
 type AccessRule struct {
 	Allows bool   `json:",omitempty"`
 	When   []byte `json:",omitempty"` // envoy.config.rbac.v3.Principal
 	Text   string `json:",omitempty"` // describes an exception or a limit
-	// The other fields repeat its match. A prefix among Paths ends with "/*".
+	// The remaining fields copy the match from the spec. In Paths, a prefix ends with "/*".
 	Paths     []string      `json:",omitempty"`
 	Methods   []string      `json:",omitempty"`
 	Addresses []string      `json:",omitempty"`
@@ -86,25 +91,25 @@ type AccessRule struct {
 // NamedValues is a condition on a header or a claim.
 type NamedValues struct {
 	Name string
-	// At most one of the lists is set. Without both, any value will do.
+	// At most one of the lists is set. If neither is set, any value matches.
 	AnyOf    []string `json:",omitempty"`
 	Contains []string `json:",omitempty"` // only for a header
 }
 
 // GuardHeaders names the request headers that an AccessPolicy depends on or changes, in lower case.
 type GuardHeaders struct {
-	Reads   []HeaderRead `json:",omitempty"` // as the policy receives them
+	Reads   []HeaderRead `json:",omitempty"` // headers that it reads before it makes its own changes
 	Sets    []string     `json:",omitempty"`
-	Removes []string     `json:",omitempty"` // credentials that its login does not pass on
-	// WouldSet has what the login of a reporting policy would set if it were enforced.
+	Removes []string     `json:",omitempty"` // credential headers that authentication does not forward
+	// WouldSet lists the headers that a policy in Report mode would set if it were enforced.
 	WouldSet []string `json:",omitempty" level:"10"`
 }
 
 // HeaderRead is a header that a field of a policy reads.
 type HeaderRead struct{ Field, Header string }
 
-// RefusesStreams returns why an AccessPolicy lets no stream of bytes, or of datagrams, enter; nil = its addresses
-// decide.
+// RefusesStreams returns the reason why an AccessPolicy denies all traffic on an L4 route, or nil if only its address
+// lists decide. datagrams is true for UDP.
 func (a *Attached) RefusesStreams(datagrams bool) *Problem {
 	why := ""
 	switch {
@@ -125,19 +130,20 @@ func (a *Attached) RefusesStreams(datagrams bool) *Problem {
 
 // Addresses restricts the addresses of clients.
 type Addresses struct {
-	Allow []netip.Prefix `json:",omitempty"` // none = all
+	Allow []netip.Prefix `json:",omitempty"` // empty allows all addresses
 	Deny  []netip.Prefix `json:",omitempty"`
 }
 
-// Target is an object that a policy applies to. Its record lists the policy once the policy is compiled into it.
+// Target is an object that a policy applies to. The target's record lists the policy once the policy is compiled into
+// it.
 type Target struct {
 	Kind, Name string
 	Section    string   `json:",omitempty"`
-	Problem    *Problem `json:",omitempty"` // why the policy does not apply to it, nil = it does
+	Problem    *Problem `json:",omitempty"` // why the policy does not apply to the target; nil if it applies
 }
 
-// GuardsOf returns the AccessPolicies that a listener has from its Gateway or ListenerSet: its own, or else those of
-// the whole object. It leaves out those that only report.
+// GuardsOf returns the enforced AccessPolicies of a listener, given the policies of its Gateway or ListenerSet. These
+// are the policies that target the listener or, if there are none, the policies that target the whole object.
 func GuardsOf(policies []Attached, listener string) (out []*Attached) {
 	for _, section := range []string{listener, ""} {
 		for i := range policies {
@@ -152,8 +158,8 @@ func GuardsOf(policies []Attached, listener string) (out []*Attached) {
 	return out
 }
 
-// ReportsOf is like GuardsOf, for the policies that only report. A listener has its own, and those of the whole object
-// unless it has a policy that is enforced.
+// ReportsOf is like GuardsOf, for policies in Report mode. It returns the policies that target the listener. It adds
+// the policies that target the whole object, unless an enforced policy targets the listener itself.
 func ReportsOf(policies []Attached, listener string) (out []*Attached) {
 	enforced := GuardOf(policies, listener)
 	inherits := enforced == nil || enforced.Section == ""
@@ -167,10 +173,10 @@ func ReportsOf(policies []Attached, listener string) (out []*Attached) {
 	return out
 }
 
-// Enforces reports whether a policy is an AccessPolicy that does not only report.
+// Enforces reports whether the policy is an AccessPolicy that is not in Report mode.
 func (a Attached) Enforces() bool { return a.Guard != nil && !a.Guard.Reports }
 
-// GuardOf returns the first of GuardsOf, nil = none.
+// GuardOf returns the first result of GuardsOf, or nil if there is none.
 func GuardOf(policies []Attached, listener string) *Attached {
 	if all := GuardsOf(policies, listener); all != nil {
 		return all[0]
@@ -178,16 +184,17 @@ func GuardOf(policies []Attached, listener string) *Attached {
 	return nil
 }
 
-// Restricts reports whether a policy is an AccessPolicy that may refuse requests, which a public one does not.
+// Restricts reports whether the policy is an AccessPolicy that may deny requests. It is false for a public policy.
 func (a Attached) Restricts() bool {
 	return a.Enforces() && (a.Guard.Steps > 0 || a.Guard.Quota || a.Guard.Addresses != nil || a.Guard.Problem != nil)
 }
 
-// ReasonNotEnforced is the reason of a problem for which an object is closed in place of its AccessPolicies.
+// ReasonNotEnforced is the reason of a problem that makes an object fail closed because its AccessPolicies cannot be
+// enforced.
 const ReasonNotEnforced = "PolicyNotEnforced"
 
-// AccessOf returns what identifies the AccessPolicies of a route, Gateway or ListenerSet, given the fields Access and
-// Problems of its record. It is "" only if no policy is known to restrict access.
+// AccessOf returns a string that identifies the AccessPolicies of a route, Gateway or ListenerSet, given the Access and
+// Problems fields of its record. It returns "" only if no policy is known to restrict access.
 func AccessOf(access string, problems []Problem) string {
 	if access == "" && slices.ContainsFunc(problems, func(p Problem) bool { return p.Reason == ReasonNotEnforced }) {
 		return ReasonNotEnforced

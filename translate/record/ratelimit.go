@@ -1,9 +1,9 @@
 package record
 
-// RateLimitService is where proxies reach the service that counts requests for global rate limits.
+// RateLimitService is the address of the service that counts requests for global rate limits.
 type RateLimitService struct {
-	Host  string // a name or an IP address; with TLS, a name
+	Host  string // a hostname or an IP address; must be a hostname with TLS
 	Port  uint16
 	TLS   bool   `json:",omitempty"`
-	Trust []byte `json:",omitempty"` // PEM, nil = the authorities of the proxy's system
+	Trust []byte `json:",omitempty"` // CA certificates in PEM; nil means the proxy's system CAs
 }

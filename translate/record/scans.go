@@ -2,11 +2,11 @@ package record
 
 import "slices"
 
-// MaxScans is how often one AccessPolicy may read a path or a header from beginning to end for one request.
+// MaxScans limits how many times one AccessPolicy may scan a whole path or header for one request.
 const MaxScans = 100
 
-// Scans returns how often the matches of a policy may read a path or a header from beginning to end. The paths of a
-// match take one scan, and the values or texts of a header one for each KiB.
+// Scans returns how many times the policy's matches may scan a whole path or header for one request. The paths of a
+// match cost one scan. A header match costs one scan for each KiB of values or substrings.
 func (g *Guard) Scans() (n int) {
 	all := slices.Concat(g.Rules, g.Exceptions, g.Limits)
 	if g.Trial != nil {
@@ -16,7 +16,7 @@ func (g *Guard) Scans() (n int) {
 		n += min(len(r.Paths), 1)
 		for _, h := range r.Headers {
 			size := 0
-			if r.Allows { // It compares whole values, which takes no scan.
+			if r.Allows { // An Allow rule compares whole values, which needs no scan.
 				h.AnyOf = nil
 			}
 			for _, text := range slices.Concat(h.AnyOf, h.Contains) {

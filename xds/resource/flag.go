@@ -1,8 +1,8 @@
 package resource
 
-// FlagPrefix begins the statistics of the RBAC filters that only pass a decision on to other filters. Proxies do not
-// keep these statistics.
+// FlagPrefix is the statistics prefix of the RBAC filters that only pass a decision on to later filters. Proxies
+// discard these statistics.
 const FlagPrefix = "flag."
 
-// ReportPrefix begins the statistics of an AccessPolicy in the mode Report. Its NAMESPACE/NAME follows.
+// ReportPrefix is the statistics prefix of an AccessPolicy in Report mode. The policy's NAMESPACE/NAME follows it.
 const ReportPrefix = "report."

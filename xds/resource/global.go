@@ -1,7 +1,8 @@
 package resource
 
-// GlobalExtension names the Extension with the global policies of a Gateway.
+// GlobalExtension is the name of the Extension that holds a Gateway's global policies.
 const GlobalExtension = "fleetgate.filters.http.global"
 
-// Stamp stands in GlobalExtension, before any text of a user, where any other text of its length means the same.
+// Stamp is a placeholder in GlobalExtension that appears before any user-supplied text. Replacing it with other text of
+// the same length changes the Extension's bytes, but not its meaning.
 const Stamp = "stamp-of-sending"

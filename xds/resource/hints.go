@@ -1,7 +1,8 @@
 package resource
 
-// HintPrefix begins each hint. A hint is a key in the metadata of an endpoint, and names the proxies that should prefer
-// it. It includes the member cluster, because names of nodes and zones mean nothing in another one.
+// HintPrefix is the prefix of every topology hint. A hint is a key in an endpoint's metadata, and names the proxies
+// that should prefer the endpoint. It includes the member cluster, because node and zone names are only meaningful
+// within one cluster.
 const HintPrefix = "fleetgate-for-"
 
 // ZoneHint returns the hint for the proxies in a zone.

@@ -5,28 +5,29 @@ import (
 	"time"
 )
 
-// The limiter is the part of an Envoy's bootstrap that counts requests for rate limits: an internal listener, and a
-// cluster that leads to it. Its buckets belong to no route or listener that xDS could replace. All buckets have the
-// same size, and a route says in the headers of a request to the limiter which buckets to charge, and how much. The
-// limiter answers 200 or 429.
+// The limiter is the part of Envoy's bootstrap that counts requests for rate limits: an internal listener, and a
+// cluster that leads to it. Its token buckets belong to no route or listener that xDS could replace. All buckets have
+// the same size. A route calls the limiter with headers that say which buckets to charge, and how much. The limiter
+// answers 200 or 429.
 //
-// Proxies keep their bootstrap while replicas are upgraded, so what this file names must keep its meaning.
+// Proxies keep their bootstrap while replicas are upgraded, so the names in this file must keep their meaning.
 const (
 	// Limiter is the name of the listener, of the cluster and of their statistics.
 	Limiter = "fleetgate_limiter"
-	// LimiterTokens is the size of a bucket, and what it gains in its period. It is the largest cost that Envoy takes.
+	// LimiterTokens is the size of a bucket, and the number of tokens that it gains per period. It is the largest cost
+	// that Envoy accepts.
 	LimiterTokens = 1_000_000_000
 	// LimiterCharges is the number of buckets of one class that a request can charge.
 	LimiterCharges = 8
-	// LimiterHashed is the header that lists the headers whose keys the limiter replaces with their SHA-256. Such a key
-	// has the form ID:VALUE, and the response has its hash in the header ID.
+	// LimiterHashed is the header that lists the key headers whose values the limiter replaces with their SHA-256. Each
+	// of these values has the form ID:VALUE, and the response returns its hash in a header named ID.
 	LimiterHashed = "hashed"
-	// LimiterRefused is the header that names the class in which the shortcut has found a bucket empty. The limiter then
-	// charges nothing, and refuses the request as if one of its own buckets were.
+	// LimiterRefused is the header that names the class in which the Lua fast path has found an empty bucket. The
+	// limiter then charges nothing, and denies the request as if one of its own buckets were empty.
 	LimiterRefused = "refused"
 )
 
-// Period is a period of rate limits.
+// Period is the time unit of a rate limit.
 type Period struct {
 	Name   string
 	Length time.Duration
@@ -37,15 +38,16 @@ var Periods = [...]Period{
 	{"second", time.Second}, {"minute", time.Minute}, {"hour", time.Hour}, {"day", 24 * time.Hour},
 }
 
-// BucketClass is a set of buckets of the limiter.
+// BucketClass is the set of the limiter's buckets that have the same period, and are either all shared or all per
+// client.
 type BucketClass struct {
 	Period
-	Shared bool // each bucket is for all clients of a limit
+	Shared bool // all clients of a limit share one bucket
 }
 
-// BucketClasses returns the classes in the order in which a request is charged. A refused request gets no tokens back.
-// So the buckets of a client precede shared ones, and short periods precede long ones: a client that is too fast uses
-// up neither what the others share, nor its own quota for the day.
+// BucketClasses returns the classes in the order in which a request is charged. A denied request gets no tokens back.
+// So per-client buckets come before shared buckets, and short periods before long periods. A client that is too fast
+// then uses up neither the shared tokens nor its own quota for the day.
 func BucketClasses() (out []BucketClass) {
 	for _, shared := range []bool{false, true} {
 		for _, p := range Periods {
@@ -65,7 +67,7 @@ func (c BucketClass) String() string {
 // KeyHeader returns the header that names the i-th bucket that a request charges.
 func (c BucketClass) KeyHeader(i int) string { return c.String() + "-key" + strconv.Itoa(i) }
 
-// CostHeader returns the header with the tokens that a request takes from its i-th bucket.
+// CostHeader returns the header that holds the number of tokens that a request takes from its i-th bucket.
 func (c BucketClass) CostHeader(i int) string { return c.String() + "-cost" + strconv.Itoa(i) }
 
 // WaitHeader returns the header that becomes Retry-After if a bucket of the class refuses the request.

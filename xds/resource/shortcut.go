@@ -4,22 +4,23 @@ package resource
 
 import _ "embed"
 
-// The shortcut is a script that the agent gives to its Envoy. It does the common case of a question to the agent or to
-// the limiter within the worker thread, and switches that question off. If the script is absent or fails, the question
-// is asked.
+// The shortcut is the Lua fast path: a script that the agent provides to its Envoy. The script handles the common case
+// of an ext_authz call to the agent or the limiter within the worker thread, and disables that call. If the script is
+// absent or fails, Envoy makes the call.
 //
-// A pod keeps its script while replicas are upgraded, so what this file names must keep its meaning.
+// A pod keeps its script while replicas are upgraded, so the names in this file must keep their meaning.
 const (
-	// ShortcutVariable is the variable in Envoy's environment that has the path of the script.
+	// ShortcutVariable is the variable in Envoy's environment that holds the path of the script.
 	ShortcutVariable = "FLEETGATE_SHORTCUT"
-	// ShortcutNamespace is the dynamic metadata in which the script leaves its result, under the ID of the question.
+	// ShortcutNamespace is the dynamic metadata namespace in which the script stores its result. The key is the ID of
+	// the ext_authz call.
 	ShortcutNamespace = "fleetgate.shortcut"
-	// ShortcutTaken is the result for a request that passes. Any other one is a part of the question: a ticket for the
-	// agent, or the value of LimiterRefused.
+	// ShortcutTaken is the result for a request that the script allows. Any other result is sent with the ext_authz
+	// call: a cache entry for the agent, or the value of LimiterRefused for the limiter.
 	ShortcutTaken = "taken"
 )
 
-// LuaSHA256 defines the local function sha256, which returns the hash of a text in hexadecimal digits.
+// LuaSHA256 is Lua source that defines the local function sha256, which returns a string's hash in hexadecimal.
 //
 //go:embed sha256.lua
 var LuaSHA256 string

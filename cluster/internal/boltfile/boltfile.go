@@ -1,9 +1,9 @@
-// Package boltfile reads a bbolt file that may be damaged.
+// Package boltfile reads and verifies a bbolt file that may be damaged.
 //
-// bbolt has checksums only for its two meta pages, and trusts all others. On a damaged page it omits keys, follows a
-// cycle of pages for ever, or panics in a goroutine of its own, which ends the process. Its Tx.Check does the same. So
-// a file passes this package before bbolt reads it. The layout is version 2 of bbolt's format, in the byte order of
-// the machine, with one level of buckets.
+// bbolt has checksums only for its two meta pages, and trusts all other pages. On a damaged page it omits keys, follows
+// a cycle of pages forever, or panics in its own goroutine, which ends the process. Tx.Check has the same problems. So
+// each file is verified with this package before bbolt reads it. The package supports version 2 of bbolt's format, in
+// the machine's byte order, without nested buckets.
 package boltfile
 
 import (
@@ -15,25 +15,25 @@ import (
 	"math"
 )
 
-// ErrDamaged means that a file is not what bbolt wrote.
+// ErrDamaged means that the content of a file differs from the data that bbolt wrote.
 var ErrDamaged = errors.New("the file is damaged")
 
-type damage string
+type damageError string
 
-func (d damage) Error() string      { return string(d) }
-func (damage) Is(target error) bool { return target == ErrDamaged }
+func (d damageError) Error() string      { return string(d) }
+func (damageError) Is(target error) bool { return target == ErrDamaged }
 
 // Damagef returns an ErrDamaged with the given text.
-func Damagef(format string, args ...any) error { return damage(fmt.Sprintf(format, args...)) }
+func Damagef(format string, args ...any) error { return damageError(fmt.Sprintf(format, args...)) }
 
 // Sizes in bytes.
 const (
-	pageHeader   = 16
-	elementSize  = 16
-	bucketHeader = 16
-	metaSize     = 64
-	smallestPage = 1 << 10
-	largestPage  = 1 << 16
+	pageHeaderSize   = 16
+	elementSize      = 16
+	bucketHeaderSize = 16
+	metaSize         = 64
+	minPageSize      = 1 << 10
+	maxPageSize      = 1 << 16
 )
 
 const (
@@ -42,25 +42,25 @@ const (
 	noFreelist = math.MaxUint64
 )
 
-var order = binary.NativeEndian
+var byteOrder = binary.NativeEndian
 
 // Tree is the state of a file as of one transaction.
 type Tree struct {
 	File     io.ReaderAt
 	PageSize uint64
-	Pages    uint64 // number of pages that the file has used so far
+	Pages    uint64 // the number of pages allocated so far
 	Root     uint64 // the page that lists the buckets
-	Freelist uint64 // the page that lists the free pages; 0 = there is none
+	Freelist uint64 // the page that lists the free pages; 0 if there is none
 	Tx       uint64 // ID of the transaction
-	Parallel bool   // see Walk
+	Parallel bool   // makes Walk use several goroutines
 }
 
-// Read returns the newest tree of a file that is not being written. If only one meta page is intact, it returns that
-// page's tree together with ErrDamaged: bbolt would use it without a word, although it may be the older one.
+// Read returns the newest tree of a file that is not being written. If only one meta page is intact, Read returns that
+// page's tree together with ErrDamaged. bbolt would silently use that page, although it may be the older of the two.
 func Read(f io.ReaderAt) (Tree, error) {
 	first, err := readMeta(f, 0)
 	if err != nil {
-		for at := uint64(smallestPage); at <= largestPage; at *= 2 {
+		for at := uint64(minPageSize); at <= maxPageSize; at *= 2 {
 			if second, failed := readMeta(f, at); failed == nil {
 				return second, err
 			}
@@ -78,18 +78,18 @@ func Read(f io.ReaderAt) (Tree, error) {
 }
 
 func readMeta(f io.ReaderAt, at uint64) (Tree, error) {
-	page := make([]byte, pageHeader+metaSize)
+	page := make([]byte, pageHeaderSize+metaSize)
 	if err := readAt(f, page, at); err != nil {
 		return Tree{}, err
 	}
-	m, sum := page[pageHeader:], fnv.New64a()
+	m, sum := page[pageHeaderSize:], fnv.New64a()
 	_, _ = sum.Write(m[:56])
-	t := Tree{File: f, PageSize: uint64(order.Uint32(m[8:])), Root: order.Uint64(m[16:]),
-		Freelist: order.Uint64(m[32:]), Pages: order.Uint64(m[40:]), Tx: order.Uint64(m[48:])}
-	if order.Uint32(m) != magic || order.Uint32(m[4:]) != version || order.Uint64(m[56:]) != sum.Sum64() ||
-		order.Uint64(page) != min(at, 1) || order.Uint16(page[8:]) != metaPage ||
-		t.PageSize < smallestPage || t.PageSize > largestPage || t.Pages > math.MaxUint32 {
-		return Tree{}, damage("the file is not a store, or its first pages are overwritten")
+	t := Tree{File: f, PageSize: uint64(byteOrder.Uint32(m[8:])), Root: byteOrder.Uint64(m[16:]),
+		Freelist: byteOrder.Uint64(m[32:]), Pages: byteOrder.Uint64(m[40:]), Tx: byteOrder.Uint64(m[48:])}
+	if byteOrder.Uint32(m) != magic || byteOrder.Uint32(m[4:]) != version || byteOrder.Uint64(m[56:]) != sum.Sum64() ||
+		byteOrder.Uint64(page) != min(at, 1) || byteOrder.Uint16(page[8:]) != metaPage ||
+		t.PageSize < minPageSize || t.PageSize > maxPageSize || t.Pages > math.MaxUint32 {
+		return Tree{}, damageError("the file is not a store, or its first pages are overwritten")
 	}
 	if t.Freelist == noFreelist {
 		t.Freelist = 0
@@ -103,7 +103,7 @@ func readAt(f io.ReaderAt, b []byte, at uint64) error {
 	case n == len(b):
 		return nil
 	case errors.Is(err, io.EOF):
-		return damage("the file is truncated, or not a store")
+		return damageError("the file is truncated, or not a store")
 	}
 	return err
 }

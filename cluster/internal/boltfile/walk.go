@@ -9,149 +9,149 @@ import (
 	"github.com/fleetgate/fleetgate/translate/parallel"
 )
 
-// Kinds of pages, and the flag of an element that is a bucket.
+// Page types, and the flag that marks an element as a bucket.
 const (
 	branchPage   = 0x01
 	leafPage     = 0x02
 	metaPage     = 0x04
 	freelistPage = 0x10
 
-	bucketElement = 0x01
+	bucketFlag = 0x01
 )
 
 // Visitor receives the values of a bucket in key order. Its arguments are valid only during the call.
 type Visitor func(key, value []byte) error
 
-// Walk calls open for each bucket, and checks the pages of those for which it returns a Visitor. It continues after an
-// error with whatever else it can reach, and returns the first error.
+// Walk calls open for each bucket. If open returns a Visitor, Walk checks the bucket's pages and passes their values to
+// the Visitor. After an error, Walk continues with the pages that it can still reach, and returns the first error.
 //
-// With Tree.Parallel, it calls open again for each part of a large bucket, and runs their Visitors at the same time.
+// If Tree.Parallel is set, Walk calls open again for each part of a large bucket, and runs the Visitors concurrently.
 func (t Tree) Walk(open func(name string, sequence uint64) Visitor) error {
 	if t.File == nil {
-		return damage("the file has no intact meta page")
+		return damageError("the file has no intact meta page")
 	}
 	w := &walker{Tree: t, used: make([]atomic.Bool, t.Pages)}
-	w.descend(t.Root, nil, &bucket{flags: bucketElement, visit: func(name, value []byte) error {
-		return w.bucket(name, value, open)
+	w.walkPage(t.Root, nil, &bucketState{flags: bucketFlag, visit: func(name, value []byte) error {
+		return w.walkBucket(name, value, open)
 	}})
 	if t.Freelist != 0 {
-		w.note(w.freelist())
+		w.recordError(w.checkFreelist())
 	}
 	return w.err
 }
 
 type walker struct {
 	Tree
-	used  []atomic.Bool // by page
-	spare [][]byte      // buffers for pages
-	err   error         // first error of the walk
+	used         []atomic.Bool // indexed by page ID
+	spareBuffers [][]byte      // page buffers that can be reused
+	err          error         // first error of the walk
 }
 
-// bucket is the state of the walk through one bucket, or through the list of buckets.
-type bucket struct {
-	flags uint32 // flags of the bucket's elements
-	visit Visitor
-	last  []byte         // the previous key
-	part  func() Visitor // returns the Visitor for one part of the bucket; nil = it is walked as a whole
+// bucketState is the state of the walk through one bucket, or through the list of buckets.
+type bucketState struct {
+	flags          uint32 // the flags that each element must have
+	visit          Visitor
+	lastKey        []byte         // the previous key
+	newPartVisitor func() Visitor // returns a Visitor for one part of the bucket; nil if the walk is sequential
 }
 
-func (w *walker) note(err error) { w.err = cmp.Or(w.err, err) }
+func (w *walker) recordError(err error) { w.err = cmp.Or(w.err, err) }
 
-// bucket walks a bucket. A small one has its only page in its value.
-func (w *walker) bucket(name, value []byte, open func(string, uint64) Visitor) error {
-	if len(value) < bucketHeader {
+// walkBucket walks one bucket. A small bucket stores its only page inline in value.
+func (w *walker) walkBucket(name, value []byte, open func(string, uint64) Visitor) error {
+	if len(value) < bucketHeaderSize {
 		return Damagef("bucket %q has no header", name)
 	}
-	b := &bucket{visit: open(string(name), order.Uint64(value[8:]))}
+	b := &bucketState{visit: open(string(name), byteOrder.Uint64(value[8:]))}
 	if w.Parallel {
-		b.part = func() Visitor { return open(string(name), order.Uint64(value[8:])) }
+		b.newPartVisitor = func() Visitor { return open(string(name), byteOrder.Uint64(value[8:])) }
 	}
-	root, inline := order.Uint64(value), value[bucketHeader:]
+	root, inline := byteOrder.Uint64(value), value[bucketHeaderSize:]
 	switch {
 	case b.visit == nil:
 	case root != 0 && len(inline) == 0:
-		w.descend(root, nil, b)
-	case root == 0 && len(inline) >= pageHeader && order.Uint64(inline) == 0 && kindOf(inline) == leafPage &&
-		order.Uint32(inline[12:]) == 0 && extent(inline) == uint64(len(inline)):
-		w.elements(inline, nil, b)
+		w.walkPage(root, nil, b)
+	case root == 0 && len(inline) >= pageHeaderSize && byteOrder.Uint64(inline) == 0 && pageKind(inline) == leafPage &&
+		byteOrder.Uint32(inline[12:]) == 0 && usedBytes(inline) == uint64(len(inline)):
+		w.walkElements(inline, nil, b)
 	default:
 		return Damagef("bucket %q is malformed", name)
 	}
 	return nil
 }
 
-// descend walks a page and those below it. first is the key under which its parent lists it, nil for a root.
-func (w *walker) descend(id uint64, first []byte, b *bucket) {
-	page, err := w.read(id)
+// walkPage walks a page and its descendants. first is the key under which the parent lists the page, or nil for a root.
+func (w *walker) walkPage(id uint64, first []byte, b *bucketState) {
+	page, err := w.readPage(id)
 	if err != nil {
-		w.note(err)
+		w.recordError(err)
 		return
 	}
-	defer func() { w.spare = append(w.spare, page) }()
-	kind, used := kindOf(page), extent(page)
+	defer func() { w.spareBuffers = append(w.spareBuffers, page) }()
+	kind, used := pageKind(page), usedBytes(page)
 	switch {
 	case kind != leafPage && kind != branchPage, used == 0, uint64(len(page)) > used+w.PageSize,
-		countOf(page) == 0 && (first != nil || kind == branchPage):
-		w.note(Damagef("page %d is malformed", id))
-	case kind == branchPage && b.part != nil:
-		w.parts(page, b)
+		elementCount(page) == 0 && (first != nil || kind == branchPage):
+		w.recordError(Damagef("page %d is malformed", id))
+	case kind == branchPage && b.newPartVisitor != nil:
+		w.walkParallel(page, b)
 	default:
-		w.elements(page, first, b)
+		w.walkElements(page, first, b)
 	}
 }
 
-// parts walks the children of a bucket's root page on all cores.
-func (w *walker) parts(page []byte, b *bucket) {
+// walkParallel walks the children of a bucket's root page concurrently, on all cores.
+func (w *walker) walkParallel(page []byte, b *bucketState) {
 	type part struct {
 		walker
-		bucket bucket
+		bucket bucketState
 		first  []byte
 		child  uint64
 	}
 	var parts []*part
-	for i := range countOf(page) {
+	for i := range elementCount(page) {
 		e := elementOf(page, i)
-		parts = append(parts, &part{walker: walker{Tree: w.Tree, used: w.used}, bucket: bucket{visit: b.part()},
-			first: page[e.key:e.value], child: e.child})
+		parts = append(parts, &part{walker: walker{Tree: w.Tree, used: w.used},
+			bucket: bucketState{visit: b.newPartVisitor()}, first: page[e.key:e.value], child: e.child})
 	}
-	parallel.For(len(parts), func(i int) { parts[i].descend(parts[i].child, parts[i].first, &parts[i].bucket) })
+	parallel.For(len(parts), func(i int) { parts[i].walkPage(parts[i].child, parts[i].first, &parts[i].bucket) })
 	for i, p := range parts {
-		if i > 0 && bytes.Compare(parts[i-1].bucket.last, p.first) >= 0 {
-			w.note(outOfOrder(parts[i-1].bucket.last))
+		if i > 0 && bytes.Compare(parts[i-1].bucket.lastKey, p.first) >= 0 {
+			w.recordError(outOfOrderError(parts[i-1].bucket.lastKey))
 		}
-		w.note(p.err)
+		w.recordError(p.err)
 	}
 }
 
-func outOfOrder(after []byte) error { return Damagef("the keys are out of order after %q", after) }
+func outOfOrderError(after []byte) error { return Damagef("the keys are out of order after %q", after) }
 
-// elements walks the elements of a page that has passed extent.
-func (w *walker) elements(page, first []byte, b *bucket) {
-	for i := range countOf(page) {
+// walkElements walks the elements of a page that usedBytes has validated.
+func (w *walker) walkElements(page, first []byte, b *bucketState) {
+	for i := range elementCount(page) {
 		e := elementOf(page, i)
 		key := page[e.key:e.value]
 		if i == 0 && first != nil && !bytes.Equal(key, first) {
-			w.note(Damagef("the page that begins with %q is listed as %q", key, first))
+			w.recordError(Damagef("the page that begins with %q is listed as %q", key, first))
 		}
 		switch {
-		case kindOf(page) == branchPage:
-			w.descend(e.child, key, b)
-		case e.flags != b.flags || bytes.Compare(b.last, key) >= 0:
-			w.note(outOfOrder(b.last))
+		case pageKind(page) == branchPage:
+			w.walkPage(e.child, key, b)
+		case e.flags != b.flags || bytes.Compare(b.lastKey, key) >= 0:
+			w.recordError(outOfOrderError(b.lastKey))
 		default:
-			b.last = append(b.last[:0], key...)
-			w.note(b.visit(key, page[e.value:e.end]))
+			b.lastKey = append(b.lastKey[:0], key...)
+			w.recordError(b.visit(key, page[e.value:e.end]))
 		}
 	}
 }
 
-// read returns a page with its overflow. No page may be read twice, so every walk ends.
-func (w *walker) read(id uint64) (page []byte, err error) {
+// readPage returns a page together with its overflow pages. It refuses to read a page twice, so every walk terminates.
+func (w *walker) readPage(id uint64) (page []byte, err error) {
 	if id < 2 || id >= w.Pages {
 		return nil, Damagef("there is no page %d", id)
 	}
-	if n := len(w.spare); n > 0 {
-		page, w.spare = w.spare[n-1], w.spare[:n-1]
+	if n := len(w.spareBuffers); n > 0 {
+		page, w.spareBuffers = w.spareBuffers[n-1], w.spareBuffers[:n-1]
 	} else {
 		page = make([]byte, w.PageSize)
 	}
@@ -159,8 +159,8 @@ func (w *walker) read(id uint64) (page []byte, err error) {
 	if err := readAt(w.File, page, id*w.PageSize); err != nil {
 		return nil, err
 	}
-	overflow := uint64(order.Uint32(page[12:]))
-	if order.Uint64(page) != id || id+overflow >= w.Pages || !w.claim(id, overflow+1) {
+	overflow := uint64(byteOrder.Uint32(page[12:]))
+	if byteOrder.Uint64(page) != id || id+overflow >= w.Pages || !w.markUsed(id, overflow+1) {
 		return nil, Damagef("page %d has a wrong header, or is used twice", id)
 	}
 	if overflow == 0 {
@@ -170,8 +170,9 @@ func (w *walker) read(id uint64) (page []byte, err error) {
 	return page, readAt(w.File, page[w.PageSize:], (id+1)*w.PageSize)
 }
 
-// claim marks n pages as used, unless one of them is. A damaged header then hides no page that follows it.
-func (w *walker) claim(id, n uint64) bool {
+// markUsed marks n pages, starting at id, as used. If one of them is already used, it marks none and returns false, so
+// that a damaged header does not hide the pages that follow it.
+func (w *walker) markUsed(id, n uint64) bool {
 	for i := range n {
 		if w.used[id+i].Swap(true) {
 			for j := range i {
@@ -183,30 +184,30 @@ func (w *walker) claim(id, n uint64) bool {
 	return true
 }
 
-// freelist checks that no page is listed as free that is in use, because bbolt would overwrite it.
-func (w *walker) freelist() error {
-	page, err := w.read(w.Freelist)
+// checkFreelist checks that no page in use is listed as free, because bbolt would overwrite that page.
+func (w *walker) checkFreelist() error {
+	page, err := w.readPage(w.Freelist)
 	if err != nil {
 		return err
 	}
-	count, ids := countOf(page), page[pageHeader:]
-	if count == math.MaxUint16 { // a larger count is the first entry
-		count, ids = order.Uint64(ids), ids[8:]
+	count, ids := elementCount(page), page[pageHeaderSize:]
+	if count == math.MaxUint16 { // The real count does not fit in the header, and is in the first entry.
+		count, ids = byteOrder.Uint64(ids), ids[8:]
 	}
-	if kindOf(page) != freelistPage || count > uint64(len(ids))/8 {
-		return damage("the list of free pages is malformed")
+	if pageKind(page) != freelistPage || count > uint64(len(ids))/8 {
+		return damageError("the list of free pages is malformed")
 	}
 	for i := range count {
-		id := order.Uint64(ids[8*i:])
-		if id < 2 || id >= w.Pages || !w.claim(id, 1) {
+		id := byteOrder.Uint64(ids[8*i:])
+		if id < 2 || id >= w.Pages || !w.markUsed(id, 1) {
 			return Damagef("page %d is wrongly listed as free", id)
 		}
 	}
 	return nil
 }
 
-func kindOf(page []byte) uint16  { return order.Uint16(page[8:]) }
-func countOf(page []byte) uint64 { return uint64(order.Uint16(page[10:])) }
+func pageKind(page []byte) uint16     { return byteOrder.Uint16(page[8:]) }
+func elementCount(page []byte) uint64 { return uint64(byteOrder.Uint16(page[10:])) }
 
 // element is an entry of a page.
 type element struct {
@@ -216,21 +217,21 @@ type element struct {
 }
 
 func elementOf(page []byte, i uint64) element {
-	at := pageHeader + i*elementSize
-	field := func(n uint64) uint64 { return uint64(order.Uint32(page[at+4*n:])) }
-	if kindOf(page) == branchPage {
+	at := pageHeaderSize + i*elementSize
+	field := func(n uint64) uint64 { return uint64(byteOrder.Uint32(page[at+4*n:])) }
+	if pageKind(page) == branchPage {
 		key := at + field(0)
-		return element{key: key, value: key + field(1), end: key + field(1), child: order.Uint64(page[at+8:])}
+		return element{key: key, value: key + field(1), end: key + field(1), child: byteOrder.Uint64(page[at+8:])}
 	}
 	key := at + field(1)
-	return element{key: key, value: key + field(2), end: key + field(2) + field(3), flags: order.Uint32(page[at:])}
+	return element{key: key, value: key + field(2), end: key + field(2) + field(3), flags: byteOrder.Uint32(page[at:])}
 }
 
-// extent returns the number of bytes that a page uses, or 0 if it is malformed. bbolt writes keys and values without
-// gaps after the last element, so a wrong count or size shows here.
-func extent(page []byte) uint64 {
-	size, end := uint64(len(page)), pageHeader+countOf(page)*elementSize
-	for i := uint64(0); i < countOf(page) && end <= size; i++ {
+// usedBytes returns the number of bytes that a page uses, or 0 if the page is malformed. bbolt writes keys and values
+// without gaps after the last element, so this function detects a wrong count or size.
+func usedBytes(page []byte) uint64 {
+	size, end := uint64(len(page)), pageHeaderSize+elementCount(page)*elementSize
+	for i := uint64(0); i < elementCount(page) && end <= size; i++ {
 		e := elementOf(page, i)
 		if e.key != end || e.value == e.key {
 			return 0

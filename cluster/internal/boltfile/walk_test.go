@@ -21,7 +21,7 @@ const keys = 300
 // deepFile returns a file whose only bucket has three levels of pages, and the offset of that bucket's root page.
 func deepFile(t *testing.T) (file []byte, root int) {
 	path := filepath.Join(t.TempDir(), "file")
-	db, err := bolt.Open(path, 0o600, &bolt.Options{PageSize: smallestPage})
+	db, err := bolt.Open(path, 0o600, &bolt.Options{PageSize: minPageSize})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func deepFile(t *testing.T) (file []byte, root int) {
 		return err
 	})
 	find := db.View(func(tx *bolt.Tx) error {
-		root = int(tx.Bucket([]byte("b")).Root()) * smallestPage
+		root = int(tx.Bucket([]byte("b")).Root()) * minPageSize
 		return nil
 	})
 	closed := db.Close()
@@ -65,7 +65,7 @@ func TestAWalkInPartsFindsTheSameDamage(t *testing.T) {
 	for i := range 2000 {
 		file, page := slices.Clone(sound), root
 		if i%4 > 0 {
-			page = r.IntN(len(file)/smallestPage) * smallestPage
+			page = r.IntN(len(file)/minPageSize) * minPageSize
 		}
 		at := page + r.IntN(100)
 		file[at] ^= 1 << r.IntN(8)

@@ -1,5 +1,6 @@
-// Package hedge repeats small reads that an API server is slow to answer. A busy server delays some requests for many
-// seconds and answers others at once, so a change that waits for a read should not depend on the luck of one request.
+// Package hedge sends duplicate requests for small reads that an API server is slow to answer. A busy server delays
+// some requests for many seconds and answers other requests at once. A change that waits for a read should therefore
+// not depend on a single request.
 package hedge
 
 import (
@@ -9,28 +10,29 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// After the quick attempts, the pause doubles, so a server that is slow for everybody gets few of them.
+// After quickAttempts, the pause between attempts doubles, so a server that is slow for all clients gets few extra
+// requests.
 const (
 	quickAttempts = 4
 	firstPause    = 250 * time.Millisecond
 	longestPause  = 8 * time.Second
 )
 
-// Do calls try, and again while no call has returned, and returns the first result. The context of that call lasts
-// until ctx ends, which the caller must bring about. Other calls are canceled, and what they still return without an
-// error is passed to discard, which may be nil.
+// Do calls try, and starts more calls until one returns. It returns the result of the first call that returns. The
+// context of that call stays alive until ctx is done, so the caller must cancel ctx. Do cancels the other calls. If a
+// canceled call still succeeds, its value is passed to discard, which may be nil.
 func Do[T any](ctx context.Context, try func(context.Context) (T, error), discard func(T)) (T, error) {
 	type result struct {
-		value T
-		err   error
-		of    int
+		value   T
+		err     error
+		attempt int
 	}
 	first, over := make(chan result), make(chan struct{})
 	defer close(over)
 	var cancels []context.CancelFunc
 	for pause := firstPause; ; {
 		own, cancel := context.WithCancel(ctx)
-		r := result{of: len(cancels)}
+		r := result{attempt: len(cancels)}
 		cancels = append(cancels, cancel)
 		go func() {
 			r.err = contain.Call(nil, "reading from an API server", func() (err error) {
@@ -51,7 +53,7 @@ func Do[T any](ctx context.Context, try func(context.Context) (T, error), discar
 		select {
 		case won := <-first:
 			for i, cancel := range cancels {
-				if i != won.of {
+				if i != won.attempt {
 					cancel()
 				}
 			}

@@ -15,17 +15,17 @@ import (
 
 var _ member.Prover = (*Source)(nil)
 
-// proof is one call of CatchUp. It scans all directories, waits until the files that have changed are read, and then
-// until their objects are delivered. Later changes do not hold it up.
+// proof is the state of one CatchUp call, which acts as a read barrier. The call scans all directories, waits until the
+// changed files are read, and then waits until their objects are delivered. Later changes do not delay it.
 type proof struct {
-	result  chan error
-	files   map[place]time.Time // still to be read, with pending.since
-	objects map[member.Ref]bool // still to be delivered; nil = not known before the files are read
+	result         chan error
+	pendingFiles   map[place]time.Time // files still to be read, each with its pending.since
+	pendingObjects map[member.Ref]bool // objects still to be delivered; nil until all files are read
 }
 
 var (
-	errStopped  = errors.New("the directory is not being read")
-	errReturned = errors.New("the directory of manifests had vanished, and may still lack files")
+	errStopped             = errors.New("the directory is not being read")
+	errDirectoryReappeared = errors.New("the directory of manifests had vanished, and may still lack files")
 )
 
 // CatchUp implements member.Prover.
@@ -69,22 +69,22 @@ func (r *runner) beginProofs() {
 		r.update(r.queue.take())
 	}
 	for _, p := range requests {
-		p.files = map[place]time.Time{}
+		p.pendingFiles = map[place]time.Time{}
 		for at, waiting := range r.files.pending {
-			p.files[at] = waiting.since
+			p.pendingFiles[at] = waiting.since
 		}
 	}
 	r.proofs = append(r.proofs, requests...)
 }
 
-// markDelivered records that the sink has these objects as they were when the last flush began.
+// markDelivered records that the sink has received the given objects in their state at the start of the last flush.
 func (r *runner) markDelivered(objects map[member.Ref]bool) {
 	for _, p := range r.proofs {
-		maps.DeleteFunc(p.objects, func(key member.Ref, _ bool) bool { return objects[key] })
+		maps.DeleteFunc(p.pendingObjects, func(key member.Ref, _ bool) bool { return objects[key] })
 	}
 }
 
-// finishProofs answers the calls of CatchUp that have a result. It reports whether the loop must run again.
+// finishProofs answers the CatchUp calls that have a result. It reports whether the loop must run again.
 func (r *runner) finishProofs() (requested bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,13 +93,13 @@ func (r *runner) finishProofs() (requested bool) {
 		return true
 	}
 	r.proofs = slices.DeleteFunc(r.proofs, func(p *proof) bool {
-		maps.DeleteFunc(p.files, func(at place, since time.Time) bool {
+		maps.DeleteFunc(p.pendingFiles, func(at place, since time.Time) bool {
 			return !r.files.pending[at].since.Equal(since)
 		})
-		if len(p.files) == 0 && p.objects == nil {
-			p.objects = maps.Clone(r.unsent)
+		if len(p.pendingFiles) == 0 && p.pendingObjects == nil {
+			p.pendingObjects = maps.Clone(r.unsent)
 		}
-		if err == nil && (len(p.files) > 0 || len(p.objects) > 0 || !r.synced) {
+		if err == nil && (len(p.pendingFiles) > 0 || len(p.pendingObjects) > 0 || !r.synced) {
 			return false
 		}
 		p.result <- err
@@ -108,16 +108,18 @@ func (r *runner) finishProofs() (requested bool) {
 	return len(r.requests) > 0 && r.files.complete()
 }
 
-// blindPatience is how long files that cannot be read make proofs fail. By then, shards have moved to a replica that
-// can read them, if there is one. Otherwise they must not stop the changes of all other files.
-const blindPatience = 10 * time.Second
+// unreadableTimeout is how long CatchUp fails because of unreadable files. By then, the shards have moved to a replica
+// that can read the files, if there is one. If there is none, the unreadable files must not block changes to all other
+// files.
+const unreadableTimeout = 10 * time.Second
 
-// obstacle returns why proofs fail, or nil. After blindPatience, they succeed once the sink knows that there may be
-// further objects. again means that a flush must tell it so, or that this is over. The caller holds mu.
+// obstacle returns the error with which pending CatchUp calls must fail, or nil. After unreadableTimeout, the calls
+// succeed once the sink knows that its view may be incomplete. again means that a flush must first tell the sink that
+// its view has become incomplete, or complete again. The caller holds mu.
 func (r *runner) obstacle(now time.Time) (again bool, err error) {
 	t := r.files
 	if err = t.blind(); err == nil && slices.ContainsFunc(t.roots, func(r *root) bool { return !r.returned.IsZero() }) {
-		err = errReturned
+		err = errDirectoryReappeared
 	}
 	switch {
 	case err == nil:
@@ -126,7 +128,7 @@ func (r *runner) obstacle(now time.Time) (again bool, err error) {
 		r.blindSince = now
 	case t.incomplete && r.unknown[member.Ref{}]:
 		err = nil
-	case len(r.proofs) > 0 && now.Sub(r.blindSince) >= blindPatience:
+	case len(r.proofs) > 0 && now.Sub(r.blindSince) >= unreadableTimeout:
 		again, t.incomplete = !t.incomplete, true
 	}
 	return again, err
@@ -138,11 +140,11 @@ func (r *runner) abandonProofs() {
 	}
 }
 
-// blind returns why other replicas may have read changes that this one cannot read, or nil. A file that is invalid, or
-// that nobody may read, is no such reason: it must not stop the changes of all others.
+// blind returns an error if this replica cannot read files that other replicas may be able to read. A file that is
+// invalid, or that no replica may read, does not count, because it must not block changes to all other files.
 func (t *tree) blind() error {
 	for _, r := range t.roots {
-		if r.state == absent || isOwnFault(r.fault) {
+		if r.state == absent || isLocalError(r.fault) {
 			return r.fault
 		}
 	}
@@ -152,15 +154,16 @@ func (t *tree) blind() error {
 	return nil
 }
 
-// isOwnFault reports whether an error of a read is caused by this process or its machine.
-func isOwnFault(err error) bool {
+// isLocalError reports whether a read error was caused by this process or its machine rather than by the file.
+func isLocalError(err error) bool {
 	return slices.ContainsFunc([]error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EIO, syscall.ESTALE},
 		func(own error) bool { return errors.Is(err, own) })
 }
 
-// noteStarved records the outcome of reading a file. After a fault of this process, the file is soon read again.
+// noteStarved records whether reading a file failed with a local error, such as a lack of file descriptors. If so, it
+// schedules another scan soon.
 func (t *tree) noteStarved(now time.Time, at place, err error) {
-	if !isOwnFault(err) {
+	if !isLocalError(err) {
 		delete(t.starved, at)
 		return
 	}

@@ -87,7 +87,7 @@ func TestLastingLossMakesObjectsUnknown(t *testing.T) {
 		t.Fatal("a proof succeeds at once")
 	}
 	w.clock.Lock()
-	w.still = time.Now().Add(blindPatience)
+	w.still = time.Now().Add(unreadableTimeout)
 	w.clock.Unlock()
 	w.must(w.catchUp())
 	if last := w.events[len(w.events)-1]; !last.Unknown || last.Kind != "" || w.port("a") != 1 {

@@ -12,25 +12,26 @@ import (
 	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// A route without its AccessPolicy is open. So routes, Gateways and ListenerSets are delivered only while the policies
-// are being followed, or after an event has said that the kind is not served, or that its objects are hidden.
+// A route that is served without its AccessPolicy is unprotected. So routes, Gateways and ListenerSets are delivered
+// only while AccessPolicies are being watched, or after an event has reported that the kind is not served or is hidden.
+// Hidden means that the cluster serves AccessPolicies, but Fleetgate cannot list them.
 
-// access is the kind of AccessPolicies.
+// access is the AccessPolicy kind.
 var access = kindOf(policyv1.KindAccess)
 
 const hiddenProblem = "the cluster serves AccessPolicies, but Fleetgate cannot read them. Protected routes and " +
 	"Gateways stay protected, and new ones answer 500. Solve the other problem of this kind; if it is about " +
 	"permissions, run fleetgate cluster upgrade"
 
-// protectable reports whether an event delivers an object that an AccessPolicy can target.
-func protectable(e member.Event) bool {
+// isProtectable reports whether an event delivers an object that an AccessPolicy can target.
+func isProtectable(e member.Event) bool {
 	return e.Object != nil && table.Named(e.Kind).Proxied()
 }
 
-// recordOutcome counts the failed requests of a follower.
+// recordOutcome updates a follower's count of consecutive failed requests.
 func (f *follower) recordOutcome(err error) {
 	switch {
-	case apierrors.IsTooManyRequests(err) && !f.synced && time.Since(f.started) < failingPatience:
+	case apierrors.IsTooManyRequests(err) && !f.synced && time.Since(f.started) < firstListGracePeriod:
 	case err != nil:
 		f.failures++
 	case f.synced:
@@ -38,8 +39,8 @@ func (f *follower) recordOutcome(err error) {
 	}
 }
 
-// checkAccess reports where AccessPolicies have become hidden, or readable again. It removes the events that must wait
-// for them from those to deliver, and returns them.
+// checkAccess emits an event for each namespace whose AccessPolicies have become unreadable or readable again. It also
+// removes from r.events the events that must wait for AccessPolicies, and returns them.
 func (r *runner) checkAccess() (later []member.Event) {
 	if r.only != nil && !slices.Contains(r.only, access.name) {
 		return nil
@@ -53,9 +54,9 @@ func (r *runner) checkAccess() (later []member.Event) {
 			r.setHidden(namespace, false)
 		}
 	}
-	needed, pending := slices.ContainsFunc(r.events, protectable), map[string]bool{}
+	needed, pending := slices.ContainsFunc(r.events, isProtectable), map[string]bool{}
 	for _, in := range places {
-		if !r.decided(in, needed) {
+		if !r.isAccessSettled(in, needed) {
 			pending[in.namespace] = true
 		}
 	}
@@ -63,7 +64,7 @@ func (r *runner) checkAccess() (later []member.Event) {
 		return nil
 	}
 	r.events = slices.DeleteFunc(newest(r.events), func(e member.Event) bool {
-		waits := protectable(e) && (pending[""] || pending[e.Namespace])
+		waits := isProtectable(e) && (pending[""] || pending[e.Namespace])
 		if waits {
 			later = append(later, e)
 		}
@@ -72,12 +73,13 @@ func (r *runner) checkAccess() (later []member.Event) {
 	return later
 }
 
-// decided reports whether the AccessPolicies of a place are up to date, or were reported as hidden. If they are needed
-// and their watch is broken, it lists them again at once, because the watch may pause for longer than that of routes.
-func (r *runner) decided(in place, needed bool) bool {
+// isAccessSettled reports whether the AccessPolicies in a place are either up to date or reported as hidden. If events
+// are waiting for the policies (needed) and their watch is broken, it relists the policies at once, because their watch
+// may back off for longer than the watch of routes.
+func (r *runner) isAccessSettled(in place, needed bool) bool {
 	switch f := r.followed[in]; {
 	case f == nil:
-	case r.crowded[f], !f.synced && f.failures > 1: // the first request fails on servers that cannot stream a list
+	case r.crowded[f], !f.synced && f.failures > 1: // One failure is normal on servers that cannot stream lists.
 		r.setHidden(in.namespace, true)
 	case f.synced && f.failures > 0 && needed && !f.awaited:
 		f.stop()
@@ -91,7 +93,8 @@ func (r *runner) decided(in place, needed bool) bool {
 	return r.hidden[in.namespace]
 }
 
-// setHidden reports a change in whether the AccessPolicies of a namespace can be listed, "" = those of all namespaces.
+// setHidden records whether the AccessPolicies of a namespace are unreadable, and emits an event if that has changed.
+// An empty namespace means all namespaces.
 func (r *runner) setHidden(namespace string, hidden bool) {
 	if r.hidden[namespace] == hidden {
 		return
@@ -106,8 +109,9 @@ func (r *runner) setHidden(namespace string, hidden bool) {
 	}
 }
 
-// holdLostAccess makes an operator confirm the deletion of the AccessPolicies that a list lacks after their CRD was
-// removed. Otherwise installing the CRD again would open their routes until the policies are back too.
+// holdLostAccess handles the first list of AccessPolicies after their CRD was removed. It holds back the deletion of
+// the missing policies until an operator confirms it. Otherwise, reinstalling the CRD would leave their routes
+// unprotected until the policies are recreated.
 func (r *runner) holdLostAccess(f *follower) {
 	if f.kind != access || !r.accessLost {
 		return

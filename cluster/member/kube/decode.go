@@ -21,12 +21,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// codecs decode all answers of the typed clients: lists, watches and single objects. An object that cannot be decoded
-// becomes a stand-in, so it fails neither its list nor its watch. Only built-in kinds arrive as protobuf, and the API
-// server has had those in the same Go types.
+// codecs decodes all responses of the typed clients: lists, watches and single objects. It replaces an object that
+// cannot be decoded with a stand-in (see newStandIn), so that one bad object does not fail a list or a watch. Protobuf
+// needs no such handling: only built-in kinds use it, and the API server has encoded them from the same Go types.
 type codecs struct {
 	runtime.NegotiatedSerializer
-	losses *losses // nil = no object is checked for lost fields
+	losses *losses // nil disables the check for lost fields
 }
 
 func newCodecs() codecs {
@@ -39,20 +39,21 @@ func (c codecs) SupportedMediaTypes() []runtime.SerializerInfo {
 	all = slices.DeleteFunc(all, func(s runtime.SerializerInfo) bool { return s.MediaType == runtime.ContentTypeYAML })
 	for i, s := range all {
 		if s.MediaType == runtime.ContentTypeJSON {
-			all[i].Serializer = oneByOne{s.Serializer, c.losses}
+			all[i].Serializer = objectDecoder{s.Serializer, c.losses}
 		}
 	}
 	return all
 }
 
-// oneByOne decodes the JSON of our kinds, and leaves the rest, such as a Status, to the usual serializer.
-type oneByOne struct {
+// objectDecoder decodes the JSON of the kinds that Fleetgate reads, and isolates errors to single objects. It passes
+// other kinds, such as Status, to the standard serializer.
+type objectDecoder struct {
 	runtime.Serializer
 	losses *losses
 }
 
 // Decode implements runtime.Decoder.
-func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object,
+func (s objectDecoder) Decode(text []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object,
 	*schema.GroupVersionKind, error) {
 	gvk, err := jsonserializer.DefaultMetaFactory.Interpret(text)
 	if err != nil {
@@ -82,11 +83,12 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 	return into, gvk, nil
 }
 
-// decodeList decodes a list as a whole, which is cheaper, unless that fails or lostField needs each object.
-func (s oneByOne) decodeList(k *kind, text []byte) (runtime.Object, error) {
+// decodeList decodes a list in one pass, which is cheaper. It decodes item by item if that fails, or if lostField must
+// check each object.
+func (s objectDecoder) decodeList(k *kind, text []byte) (runtime.Object, error) {
 	if list := k.list(); laterFieldsOf[k.name] == nil && event.Decode(text, list) == nil {
 		return list, meta.EachListItem(list, func(o runtime.Object) error {
-			delete(o.(member.Object).GetAnnotations(), event.AnnotationUnreadable) // Only a source may set it.
+			delete(o.(member.Object).GetAnnotations(), event.AnnotationUnreadable) // Users must not be able to set it.
 			return nil
 		})
 	}
@@ -110,21 +112,21 @@ func (s oneByOne) decodeList(k *kind, text []byte) (runtime.Object, error) {
 	return list, meta.SetList(list, items)
 }
 
-// decodeObject is like kind.decode, and also returns a stand-in for an object that has lost a field.
-func (s oneByOne) decodeObject(k *kind, text []byte, got time.Time) (member.Object, error) {
+// decodeObject is like kind.decode, but also returns a stand-in for an object that has lost a field to an older CRD.
+func (s objectDecoder) decodeObject(k *kind, text []byte, got time.Time) (member.Object, error) {
 	o, err := k.decode(text)
 	if err != nil || s.losses == nil || (member.Event{Object: o}).Unreadable() != "" {
 		return o, err
 	}
 	why, err := s.losses.lostField(context.Background(), k, o, text, got) // A decoder gets no context.
 	if why != "" {
-		return k.standIn(text, why)
+		return k.newStandIn(text, why)
 	}
 	return o, err
 }
 
-// decode returns an object, or its stand-in. It fails only for invalid metadata or an invalid object of a
-// built-in kind, which no user can cause.
+// decode decodes an object, or returns a stand-in if the object is invalid. It fails only for invalid metadata or an
+// invalid object of a built-in kind, neither of which a user can cause.
 func (k *kind) decode(text []byte) (member.Object, error) {
 	o := k.object()
 	cause := event.Decode(text, o)
@@ -132,19 +134,21 @@ func (k *kind) decode(text []byte) (member.Object, error) {
 	case cause != nil && !k.custom:
 		return nil, fmt.Errorf("the API server's answer has an invalid %s: %w", k.name, cause)
 	case cause != nil:
-		return k.standIn(text, kubeclient.Shorten(cause.Error(), noteSize/4)+". Correct that field")
+		return k.newStandIn(text, kubeclient.Shorten(cause.Error(), noteSize/4)+". Correct that field")
 	}
 	delete(o.GetAnnotations(), event.AnnotationUnreadable)
 	return o, nil
 }
 
-// standIn returns the stand-in for an object. why says what is wrong, and what to do.
-func (k *kind) standIn(text []byte, why string) (member.Object, error) {
+// newStandIn returns a placeholder for an object that cannot be used. The placeholder keeps the object's metadata and,
+// if they can be decoded, its targetRefs and status. Its only annotation holds why, which states the problem and the
+// remedy.
+func (k *kind) newStandIn(text []byte, why string) (member.Object, error) {
 	var parts struct {
 		Metadata, Status json.RawMessage
 		Spec             struct{ TargetRefs json.RawMessage }
 	}
-	_ = event.Decode(text, &parts) // a part that is missing is left out below
+	_ = event.Decode(text, &parts) // The loop below skips the parts that are missing.
 	known := `{"metadata":` + string(parts.Metadata)
 	for _, part := range []string{`,"spec":{"targetRefs":` + string(parts.Spec.TargetRefs) + "}",
 		`,"status":` + string(parts.Status)} {

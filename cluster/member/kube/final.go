@@ -12,14 +12,14 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// StatusChange returns the new status of an object, or nil to keep the present one. Both are JSON.
+// StatusChange returns the new status of an object, or nil to keep the present status. Both statuses are JSON.
 type StatusChange func(kind string, generation int64, present []byte) ([]byte, error)
 
-// concurrentChanges limits the requests that ChangeStatuses sends at the same time.
-const concurrentChanges = 16
+// maxConcurrentChanges limits the requests that ChangeStatuses sends at the same time.
+const maxConcurrentChanges = 16
 
-// ChangeStatuses changes the statuses of objects, in their order. It reads them from the API server, and so does not
-// need Run. Its error says how many it could not change.
+// ChangeStatuses applies change to the status of each object, starting the requests in the given order. It reads the
+// objects from the API server, so it works without Run. Its error says how many statuses it could not change.
 func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, change StatusChange) error {
 	if len(objects) == 0 {
 		return nil
@@ -30,7 +30,7 @@ func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, chang
 		mu      sync.Mutex
 		failed  int
 	)
-	running.SetLimit(concurrentChanges)
+	running.SetLimit(maxConcurrentChanges)
 	for _, o := range objects {
 		running.Go(func() (err error) {
 			k := kindOf(o.Kind)
@@ -56,7 +56,7 @@ func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, chang
 	return nil
 }
 
-// changeStatus changes one status, and repeats that if the object has changed in between.
+// changeStatus changes the status of one object, and retries after a conflict.
 func (s *Source) changeStatus(ctx context.Context, k *kind, version string, o member.Ref, change StatusChange) error {
 	for {
 		now, err := s.api.get(ctx, k, version, o.Namespace, o.Name)
@@ -71,7 +71,7 @@ func (s *Source) changeStatus(ctx context.Context, k *kind, version string, o me
 			return err
 		}
 		_, err = s.api.putStatus(ctx, k, version, now, next)
-		if errors.Is(err, member.ErrHidden) { // What ends does not wait for a repair.
+		if errors.Is(err, member.ErrHidden) { // This is the last write, so it cannot wait for the CRD to be repaired.
 			s.log.Warn("an object keeps its status", "object", o.String(), "why", err)
 			return nil
 		}

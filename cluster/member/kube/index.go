@@ -16,42 +16,46 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// A watch for each of thousands of certificates would cost goroutines and connections on both sides, and all would
-// start again after each restart of the API server. So many requested objects of a kind share one watch of that kind's
-// metadata, which only tells when to read one of them again. Nothing is kept of objects that are not requested.
+// One watch for each of thousands of certificates would cost goroutines and connections on both sides, and all watches
+// would restart whenever the API server does. So if many objects of a kind are requested, they share one watch of the
+// kind's metadata, called an index. The index only signals when an object must be read again. It stores nothing about
+// objects that are not requested.
 //
-// RBAC may forbid that watch for the whole cluster. Namespaces with many requested objects then get one each, and all
-// other objects keep a watch of their own.
+// RBAC may forbid a cluster-wide metadata watch. Each namespace with many requested objects then gets its own index,
+// and all other objects keep their individual watches.
 
 const (
-	manyRequests = 16 // above this many requests of one kind, they share a watch
-	// An API server that is starting may forbid everything for a moment, so a watch that has worked gets this long.
-	forbiddenPatience = 10 * time.Second
-	retryRefused      = 5 * time.Minute
+	sharedWatchThreshold = 16 // if more objects of one kind are requested, they share a watch
+	// forbiddenGracePeriod is how long a watch that has worked before may fail with 403. An API server that is starting
+	// may briefly forbid everything.
+	forbiddenGracePeriod = 10 * time.Second
+	indexRetryInterval   = 5 * time.Minute
 )
 
-// index tells the followers of requested objects in one place when to read them. Only the loop uses it.
+// index is a shared metadata watch for one kind, in one namespace or in all. It tells its members, the followers of
+// requested objects, when to read their object. Only the runner's loop uses it.
 type index struct {
 	in      place
-	watch   *follower // watches the metadata; nil = refused, until retry
+	watch   *follower // watches the metadata; nil while the index is refused, until retryAt
 	members map[key]*follower
 	queue   []*follower // members that must be read
 
-	ready     bool      // the first list has arrived or failed
-	revision  string    // resourceVersion of the last list or event, "" = none
-	floor     string    // resourceVersion of the newest consistent read
-	floorAt   time.Time // when that began
-	forbidden time.Time // since when the watch is forbidden, zero = it is not
-	refused   bool      // the index has no members: its watch is forbidden or exceeds the budget
-	retry     time.Time
+	ready          bool      // the first list has arrived or failed
+	revision       string    // resourceVersion of the last list or event; empty if there was none
+	minRevision    string    // resourceVersion of the newest consistent read
+	minRevisionAt  time.Time // when the newest consistent read began
+	forbiddenSince time.Time // when the watch began to fail with 403; zero if it is allowed
+	refused        bool      // the watch is forbidden or exceeds the budget, so the index has no members
+	retryAt        time.Time
 }
 
-// reading is the state of an object that is read when its index says so. Only the loop uses it.
+// reading is the state of a follower that reads its object when an index reports a change. Only the runner's loop uses
+// it.
 type reading struct {
-	via        *index    // nil = the object has a watch of its own
-	due        bool      // the object must be read, or read again
-	active     bool      // a request is in flight
-	consistent time.Time // when it began, if it is a consistent read
+	sharedIndex      *index    // nil if the object has its own watch
+	due              bool      // the object must be read, or read again
+	inFlight         bool      // a request is in flight
+	consistentReadAt time.Time // when the request began, if it is a consistent read
 }
 
 // indexOf returns the index that serves a requested object, and starts it if necessary. It returns nil if the object
@@ -65,7 +69,7 @@ func (r *runner) indexOf(k *kind, namespace string) *index {
 		places = places[1:]
 	}
 	for _, in := range places {
-		if r.indexes[in] == nil && r.requestsIn(in) > manyRequests {
+		if r.indexes[in] == nil && r.requestsIn(in) > sharedWatchThreshold {
 			r.indexes[in] = &index{in: in, members: map[key]*follower{}}
 			r.startIndex(r.indexes[in])
 		}
@@ -92,48 +96,51 @@ func (r *runner) stopIndex(x *index) {
 	}
 }
 
-// trimToVersion keeps the name and the version of an object. Annotations can contain the data of a Secret.
+// trimToVersion drops all metadata except the namespace, name and resourceVersion, because annotations can contain the
+// data of a Secret.
 func trimToVersion(o member.Object) {
 	if m, ok := o.(*metav1.PartialObjectMetadata); ok {
 		m.ObjectMeta = metav1.ObjectMeta{Namespace: m.Namespace, Name: m.Name, ResourceVersion: m.ResourceVersion}
 	}
 }
 
-// add makes a follower a member, and queues its first read.
+// add adds a follower to the index, and queues its first read.
 func (x *index) add(f *follower) {
 	id := key{f.only.Namespace, f.only.Name}
-	f.via, f.stop = x, func() { delete(x.members, id) }
+	f.sharedIndex, f.stop = x, func() { delete(x.members, id) }
 	x.members[id] = f
 	x.markDue(f)
 }
 
-// markDue queues a read. If one is in flight, its answer may be outdated, and the next one is queued after it.
+// markDue queues a read for f. If a read is already in flight, its answer may be outdated, so finishRead queues
+// another.
 func (x *index) markDue(f *follower) {
-	if !f.due && !f.active {
+	if !f.due && !f.inFlight {
 		x.queue = append(x.queue, f)
 	}
 	f.due = true
 }
 
-// handleIndex processes what the watch of an index observed.
+// handleIndex processes a delta from an index's watch.
 func (r *runner) handleIndex(x *index, d delta) {
 	switch {
 	case d.result:
 		r.handleIndexResult(x, d.failed, time.Now())
 		return
 	case d.whole:
-		r.listIndex(x, d.objects)
-		x.raiseFloor(d.revision, x.watch.started)
+		r.applyIndexList(x, d.objects)
+		x.raiseMinRevision(d.revision, x.watch.started)
 	case d.changed != nil:
-		r.compareVersion(x, keyOf(d.changed), d.changed.GetResourceVersion())
+		r.markDueIfChanged(x, keyOf(d.changed), d.changed.GetResourceVersion())
 	case d.lost != nil:
-		r.compareVersion(x, *d.lost, "")
+		r.markDueIfChanged(x, *d.lost, "")
 	}
 	x.revision = d.revision
 }
 
-// listIndex applies a complete list. An index that was refused takes over the objects that have a watch of their own.
-func (r *runner) listIndex(x *index, objects []member.Object) {
+// applyIndexList processes a complete metadata list. If the index was refused before, it now takes over the objects
+// that have individual watches.
+func (r *runner) applyIndexList(x *index, objects []member.Object) {
 	versions := make(map[key]string, len(x.members))
 	for _, o := range objects {
 		if x.members[keyOf(o)] != nil {
@@ -141,11 +148,11 @@ func (r *runner) listIndex(x *index, objects []member.Object) {
 		}
 	}
 	for id := range x.members {
-		r.compareVersion(x, id, versions[id])
+		r.markDueIfChanged(x, id, versions[id])
 	}
 	if x.refused {
 		for ref, f := range r.single {
-			if f.via == nil && f.kind == x.in.kind && x.in.covers(key{ref.Namespace, ref.Name}) {
+			if f.sharedIndex == nil && f.kind == x.in.kind && x.in.covers(key{ref.Namespace, ref.Name}) {
 				r.stopSingle(f)
 			}
 		}
@@ -153,8 +160,9 @@ func (r *runner) listIndex(x *index, objects []member.Object) {
 	x.ready, x.refused = true, false
 }
 
-// compareVersion queues a read of a member unless the given version, "" = absent, is the one that was delivered.
-func (r *runner) compareVersion(x *index, id key, version string) {
+// markDueIfChanged queues a read of a member if version differs from the delivered version, or if a read is in flight.
+// An empty version means that the object does not exist.
+func (r *runner) markDueIfChanged(x *index, id key, version string) {
 	f := x.members[id]
 	if f == nil {
 		return
@@ -165,33 +173,33 @@ func (r *runner) compareVersion(x *index, id key, version string) {
 		delivered = o.ResourceVersion
 	}
 	r.mu.Unlock()
-	if f.active || delivered != version {
+	if f.inFlight || delivered != version {
 		x.markDue(f)
 	}
 }
 
-// handleIndexResult processes the outcome of a request of an index's watch.
+// handleIndexResult processes the success or failure of a request made by an index's watch.
 func (r *runner) handleIndexResult(x *index, err error, now time.Time) {
 	if needsNoReport(err) {
 		return
 	}
 	forbidden := apierrors.IsForbidden(err)
 	if !forbidden {
-		x.forbidden = time.Time{}
-	} else if x.forbidden.IsZero() {
-		x.forbidden = now
+		x.forbiddenSince = time.Time{}
+	} else if x.forbiddenSince.IsZero() {
+		x.forbiddenSince = now
 	}
 	if errors.Is(err, kubeclient.ErrFull) ||
-		forbidden && (x.revision == "" || now.Sub(x.forbidden) >= forbiddenPatience) {
-		r.refuseIndex(x, err, now)
+		forbidden && (x.revision == "" || now.Sub(x.forbiddenSince) >= forbiddenGracePeriod) {
+		r.suspendIndex(x, err, now)
 		return
 	}
 	r.note(x.watch.what(), err)
 	x.ready = x.ready || err != nil
 }
 
-// refuseIndex gives up an index for a while. followWanted finds other followers for its members.
-func (r *runner) refuseIndex(x *index, why error, now time.Time) {
+// suspendIndex stops an index for indexRetryInterval. followWanted then starts other followers for its members.
+func (r *runner) suspendIndex(x *index, why error, now time.Time) {
 	if !x.refused {
 		r.log.Info("cannot watch the metadata of a kind, so its requested objects are watched separately",
 			"what", x.watch.what(), "err", kubeclient.SanitizeError(why))
@@ -200,17 +208,18 @@ func (r *runner) refuseIndex(x *index, why error, now time.Time) {
 	for _, f := range x.members {
 		r.stopSingle(f)
 	}
-	*x = index{in: x.in, members: x.members, refused: true, retry: now.Add(retryRefused)}
+	*x = index{in: x.in, members: x.members, refused: true, retryAt: now.Add(indexRetryInterval)}
 }
 
-// runIndexes starts the reads that are due, stops indexes without requests, and tries refused ones again.
+// runIndexes starts the reads that are due, stops the indexes that have no requested objects, and retries refused
+// indexes.
 func (r *runner) runIndexes(now time.Time) {
 	for in, x := range r.indexes {
 		switch {
 		case len(x.members) == 0 && r.requestsIn(in) == 0:
 			r.stopIndex(x)
 			delete(r.indexes, in)
-		case x.watch == nil && !now.Before(x.retry):
+		case x.watch == nil && !now.Before(x.retryAt):
 			r.startIndex(x)
 		case x.ready:
 			r.startReads(x)
@@ -225,10 +234,10 @@ func (r *runner) startReads(x *index) {
 		if !r.current(f) {
 			continue
 		}
-		changed, revision := f.synced, x.floorFor(f)
-		f.due, f.active, f.consistent = false, true, time.Time{}
+		changed, revision := f.synced, x.minRevisionFor(f)
+		f.due, f.inFlight, f.consistentReadAt = false, true, time.Time{}
 		if revision == "" {
-			f.consistent = time.Now()
+			f.consistentReadAt = time.Now()
 		}
 		r.reads++
 		r.running.Go(func() {
@@ -246,13 +255,14 @@ func (r *runner) startReads(x *index) {
 	}
 }
 
-// floorFor returns the resourceVersion that the next read of a member must reach, "" = the newest. The watch of the
-// index may lag, and the shard's last owner may have read a later version. So the answer must be as new as the request.
-func (x *index) floorFor(f *follower) (revision string) {
-	if x.floor == "" || x.floorAt.Before(f.started) {
+// minRevisionFor returns the lowest resourceVersion that the next read of a member may return, or "" if it must be a
+// consistent read. The index's watch may lag, and the shard's previous owner may have read a later version. So the
+// answer must be at least as recent as the moment when the object was requested.
+func (x *index) minRevisionFor(f *follower) (revision string) {
+	if x.minRevision == "" || x.minRevisionAt.Before(f.started) {
 		return ""
 	}
-	revision = x.floor
+	revision = x.minRevision
 	for _, other := range []string{x.revision, f.revision} {
 		if kubeclient.IsOlder(revision, other) {
 			revision = other
@@ -261,29 +271,31 @@ func (x *index) floorFor(f *follower) (revision string) {
 	return revision
 }
 
-// raiseFloor takes the result of a consistent read. Thousands of requests that came before it need none of their own.
-func (x *index) raiseFloor(revision string, began time.Time) {
-	if revision != "" && began.After(x.floorAt) {
-		x.floor, x.floorAt = revision, began
+// raiseMinRevision records the resourceVersion of a consistent read. Objects that were requested before the read began,
+// possibly thousands, then need no consistent read of their own.
+func (x *index) raiseMinRevision(revision string, began time.Time) {
+	if revision != "" && began.After(x.minRevisionAt) {
+		x.minRevision, x.minRevisionAt = revision, began
 	}
 }
 
-// finishRead processes the end of a read, and queues the next one if it has failed or may be outdated.
+// finishRead handles a completed read. It queues another read if this read failed or may be outdated.
 func (r *runner) finishRead(f *follower, err error) {
 	r.reads--
 	again := f.due || err != nil
-	f.due, f.active = false, false
+	f.due, f.inFlight = false, false
 	if err == nil {
-		f.via.raiseFloor(f.revision, f.consistent)
+		f.sharedIndex.raiseMinRevision(f.revision, f.consistentReadAt)
 	}
 	if again && r.current(f) {
-		f.via.markDue(f)
+		f.sharedIndex.markDue(f)
 	}
 }
 
-// readOnce reads the follower's object with a list, because RBAC grants no get. The answer is not older than revision,
-// and the index reports every later change. Unlike the newest version, that needs no request to etcd. changed means
-// that the object was read before, so that its last manager has made a change.
+// readOnce reads the follower's object with a list request, because RBAC does not grant get. The answer is not older
+// than revision, and the index reports every later change. Unlike a consistent read, a read at a revision needs no
+// request to etcd. changed means that the object was read before, so the change is attributed to its last field
+// manager.
 func (f *follower) readOnce(ctx context.Context, a *api, revision string, changed bool) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -300,7 +312,8 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 	var err error
 	if changed {
 		list, err = hedge.Do(ctx, read, func(runtime.Object) { _ = f.arriving.Release() })
-	} else { // A new owner reads thousands, which must not multiply on a slow server.
+	} else {
+		// First reads are not hedged: a new shard owner makes thousands, and a slow server must not get duplicates.
 		list, err = read(ctx)
 	}
 	d := delta{whole: true, size: f.arriving.Size()}

@@ -137,7 +137,7 @@ func manySecretsRestricted(t *testing.T, s *apiserver.Server) {
 		_, own := secrets.Namespace("default").List(t.Context(), metav1.ListOptions{})
 		return apierrors.IsForbidden(all) && own == nil
 	})
-	refs := secretRefs(2 * manyRequests)
+	refs := secretRefs(2 * sharedWatchThreshold)
 	src.Request(refs, nil)
 	awaitAnswers(v, refs)
 	setSecret(s, v, "s1", "late")
@@ -186,7 +186,7 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 		t.Errorf("%d reads are queued, want those of s0 and s1", len(x.queue))
 	}
 	f := x.members[key{"default", "s2"}]
-	x.queue, f.active = nil, true
+	x.queue, f.inFlight = nil, true
 	r.handleIndex(x, delta{changed: secretAt("s2", "3"), revision: "3"})
 	if len(x.queue) != 0 {
 		t.Error("two reads of one Secret can overtake each other")
@@ -205,16 +205,16 @@ func TestIndexIsForbidden(t *testing.T) {
 	if len(x.members) != 20 {
 		t.Fatal("one refusal ends an index that has worked")
 	}
-	r.handleIndexResult(x, forbidden, now.Add(forbiddenPatience))
+	r.handleIndexResult(x, forbidden, now.Add(forbiddenGracePeriod))
 	r.followWanted()
 	r.handleIndexResult(r.indexes[place{x.in.kind, "default"}], forbidden, now)
 	r.followWanted()
 	for _, f := range r.single {
-		if f.via != nil {
+		if f.sharedIndex != nil {
 			t.Fatalf("%s waits for a forbidden index", f.what())
 		}
 	}
-	r.runIndexes(now.Add(2 * retryRefused))
+	r.runIndexes(now.Add(2 * indexRetryInterval))
 	if len(r.single) != 20 || x.watch == nil {
 		t.Fatalf("%d of 20 Secrets are followed; the index is tried again: %t", len(r.single), x.watch != nil)
 	}

@@ -19,21 +19,23 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// If somebody puts the CRD of an earlier release back, the API server hides the fields that it lacks, and the next
-// write of an object drops them for good. What remains is valid, and may admit more than its author meant. But its
-// managedFields still name those fields. So it gets a stand-in, and its status is not written. A copy of another object
-// may have such managedFields too, so the CRD has the last word.
+// If someone reinstalls the CRD of an earlier release, the API server hides the fields that this CRD lacks, and the
+// next write of an object drops them permanently. The remaining object is valid, but may allow more requests than its
+// author intended. Its managedFields still name the lost fields. So the object is replaced with a stand-in, and its
+// status is not written. An object that was copied from another object may have the same managedFields, so the CRD
+// decides whether a field was really lost.
 
-// laterFields are those of an AccessPolicy that the CRD of a release lacks. Other fields are not checked, because a
-// mutating webhook that removes one leaves the same trace. Those inside a list leave none. Without some of them, a
-// policy admits fewer, but they count too: otherwise nothing would say why, or why its status stays as it is.
-var laterFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
+// laterAccessFields lists the AccessPolicy fields that the CRD of some earlier release lacks. Other fields are not
+// checked, because a mutating webhook that removes a field leaves the same trace in managedFields. Fields inside a list
+// leave no trace. Losing some of these fields makes a policy stricter. They are checked too, because otherwise nothing
+// would explain the denied requests or the stale status.
+var laterAccessFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
 	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims"}
 
-// laterFieldsOf has the like of laterFields for each of Fleetgate's kinds that has any.
+// laterFieldsOf maps each of Fleetgate's kinds to the fields that an earlier CRD lacks; see laterAccessFields.
 var laterFieldsOf = map[string][]string{
-	policyv1.KindAccess:  laterFields,
+	policyv1.KindAccess:  laterAccessFields,
 	policyv1.KindTraffic: {"spec.sendTo", "spec.unverifiedTLS"},
 	fleetv1.Kind: {"spec.allowed", "spec.clientIPDetection", "spec.clientIPDetection.trust", "spec.clientTimeouts",
 		"spec.connectionLimit", "spec.forwardClientCertificate", "spec.headers", "spec.headers.keepRequestID",
@@ -43,38 +45,39 @@ var laterFieldsOf = map[string][]string{
 		"spec.service.perProtocol", "spec.tcpKeepalive", "spec.tls", "spec.unverifiedBackendTLS"},
 }
 
-// definitionTimeout limits the request for a CRD, on which the decoding of an object waits.
+// definitionTimeout limits the request for a CRD, which blocks the decoding of an object.
 const definitionTimeout = 10 * time.Second
 
-// losses finds the objects that have lost a field. It reads a CRD only for an object that lacks a managed field.
+// losses detects objects that have lost a field to an older CRD. It reads the CRD only if an object lacks a field that
+// its managedFields name.
 type losses struct {
 	api *api
 
 	mu   sync.Mutex
 	last map[*kind]definition
-	read map[*kind]time.Time // when the request for last began
+	read map[*kind]time.Time // when the request for the CRD in last began
 }
 
-// definition is what a CRD says about lost fields. Its zero value lacks all fields.
+// definition holds the parts of a CRD that show whether a field was lost. Its zero value has no fields in its schema.
 type definition struct {
-	revision string
-	schema   json.RawMessage
-	changed  *metav1.Time // when its spec may last have changed, nil = never
+	revision  string
+	schema    json.RawMessage
+	changedAt *metav1.Time // when the CRD's spec may last have changed; nil if it never changed
 }
 
-// lostField returns why an object is not what its author wrote, or "" if it is. text is its JSON, and got is
-// when that had arrived.
+// lostField returns a message if o has lost a field to an older CRD, or "" otherwise. text is the object's JSON, and
+// got is the time when it arrived.
 func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text []byte, got time.Time) (string, error) {
 	for _, field := range laterFieldsOf[k.name] {
 		managers := managersOf(o.GetManagedFields(), field)
 		if len(managers) == 0 || hasPath(text, strings.Split(field, ".")) {
 			continue
 		}
-		d, err := l.definition(ctx, k, got)
+		d, err := l.readCRD(ctx, k, got)
 		if err != nil {
 			return "", fmt.Errorf("reading the CRD of %s: %w", k.name, err)
 		}
-		if !d.has(field) || d.mayHaveDropped(o, managers) {
+		if !d.hasField(field) || d.mayHaveDropped(o, managers) {
 			return "it has lost " + field + " to the CRD of an earlier release. Apply the newer CRD, in a member " +
 				"cluster with `fleetgate cluster upgrade`. If the field is still missing then, set it again as it " +
 				"was. If this object never had it, as a copy of another, set metadata.managedFields to [{}]", nil
@@ -83,9 +86,9 @@ func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text [
 	return "", nil
 }
 
-// definition returns the CRD of a kind as of some time or later, so all objects of a list share one request. A CRD that
-// may not be read counts as an earlier one.
-func (l *losses) definition(ctx context.Context, k *kind, since time.Time) (definition, error) {
+// readCRD returns the CRD of a kind. It reuses a result that was requested after since, so all objects of a list share
+// one request. A CRD that is forbidden or missing is treated as the CRD of an earlier release.
+func (l *losses) readCRD(ctx context.Context, k *kind, since time.Time) (definition, error) {
 	ctx, cancel := context.WithTimeout(ctx, definitionTimeout)
 	defer cancel()
 	l.mu.Lock()
@@ -98,7 +101,7 @@ func (l *losses) definition(ctx context.Context, k *kind, since time.Time) (defi
 	if err == nil && head.GetResourceVersion() != l.last[k].revision {
 		var crd object
 		if crd, err = l.api.get(ctx, crds, crds.versions[0], "", k.definition()); err == nil {
-			l.last[k] = definitionOf(crd, k.versions[0])
+			l.last[k] = parseDefinition(crd, k.versions[0])
 		}
 	}
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
@@ -110,7 +113,7 @@ func (l *losses) definition(ctx context.Context, k *kind, since time.Time) (defi
 	return l.last[k], err
 }
 
-func definitionOf(crd object, version string) definition {
+func parseDefinition(crd object, version string) definition {
 	out := definition{revision: crd.Metadata.ResourceVersion}
 	var parts struct {
 		Spec struct {
@@ -120,33 +123,34 @@ func definitionOf(crd object, version string) definition {
 			}
 		}
 	}
-	_ = json.Unmarshal(crd.raw, &parts) // Without a schema, it lacks all fields.
+	_ = json.Unmarshal(crd.raw, &parts) // After an error the schema is empty, so all fields count as missing.
 	for _, v := range parts.Spec.Versions {
 		if v.Name == version {
 			out.schema = v.Schema.OpenAPIV3Schema
 		}
 	}
 	for _, e := range managersOf(crd.Metadata.ManagedFields, "spec.versions") {
-		if crd.Metadata.Generation > 1 && (out.changed == nil || out.changed.Before(e.Time)) {
-			out.changed = e.Time
+		if crd.Metadata.Generation > 1 && (out.changedAt == nil || out.changedAt.Before(e.Time)) {
+			out.changedAt = e.Time
 		}
 	}
 	return out
 }
 
-func (d definition) has(field string) bool {
+func (d definition) hasField(field string) bool {
 	return hasPath(d.schema, strings.Split("properties."+strings.ReplaceAll(field, ".", ".properties."), "."))
 }
 
-// mayHaveDropped reports whether an earlier form of the CRD may have taken a field from an object: the CRD has changed
-// since the object was created, and somebody has set the field in this object, not in one from which it was copied.
+// mayHaveDropped reports whether an earlier version of the CRD may have removed a field from o. That requires two
+// things: the CRD has changed since o was created, and the field was set on o itself, not on an object from which o was
+// copied.
 func (d definition) mayHaveDropped(o metav1.Object, managers []metav1.ManagedFieldsEntry) bool {
 	created := new(o.GetCreationTimestamp())
-	return d.changed != nil && !d.changed.Before(created) &&
+	return d.changedAt != nil && !d.changedAt.Before(created) &&
 		slices.ContainsFunc(managers, func(e metav1.ManagedFieldsEntry) bool { return !e.Time.Before(created) })
 }
 
-// managersOf returns those of the managedFields of an object according to which somebody has set a field.
+// managersOf returns the managedFields entries that name the given field.
 func managersOf(managed []metav1.ManagedFieldsEntry, field string) (out []metav1.ManagedFieldsEntry) {
 	path := strings.Split("f:"+strings.ReplaceAll(field, ".", ".f:"), ".")
 	last := []byte(`"` + path[len(path)-1] + `"`)
@@ -158,7 +162,7 @@ func managersOf(managed []metav1.ManagedFieldsEntry, field string) (out []metav1
 	return out
 }
 
-// hasPath reports whether JSON has nested objects with these keys.
+// hasPath reports whether the JSON in text has a value at the given path of object keys.
 func hasPath(text []byte, path []string) bool {
 	for _, key := range path {
 		var fields map[string]json.RawMessage

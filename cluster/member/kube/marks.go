@@ -12,25 +12,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// tally sums up the kept objects of one place.
+// tally summarizes the stored objects of one place, that is, of one kind in one namespace or in the whole cluster.
 type tally struct {
-	sum    uint64 // of hashOf
+	sum    uint64 // sum of hashOf over all objects
 	newest uint64 // highest revision of an object that has arrived since the last list
 }
 
-// hashOf returns what a version of an object adds to the sum of its place. The sum is stored, so if this changes, the
-// next owner of each shard lists its cluster once.
+// hashOf returns the hash that one version of an object adds to tally.sum. The sum is persisted, so changing this
+// function makes the next owner of each shard relist its cluster once.
 func hashOf(id key, version string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(id.namespace + "/" + id.name + "/" + version))
-	// Versions differ in their last digits, whose differences would cancel out in a sum of plain FNV hashes.
+	// Mix the bits: versions differ only in their last digits, and such differences would cancel out in a sum of plain
+	// FNV hashes.
 	x := h.Sum64()
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
 }
 
-// revisionOf returns a resourceVersion as a number. One that is none cannot be compared, so nothing reaches it.
+// revisionOf parses a resourceVersion as a number. A non-numeric version cannot be compared, so it becomes
+// math.MaxUint64, which no other revision reaches.
 func revisionOf(version string) uint64 {
 	n, err := strconv.ParseUint(version, 10, 64)
 	if err != nil && version != "" {
@@ -49,12 +51,12 @@ func (k *kept) tallyOf(id key) *tally {
 
 func (k *kept) tallyIn(namespace string) *tally {
 	if k.tallies[namespace] == nil {
-		k.tallies[namespace] = &tally{sum: 1} // the sum 0 is unknown
+		k.tallies[namespace] = &tally{sum: 1} // A sum of 0 means unknown.
 	}
 	return k.tallies[namespace]
 }
 
-// setNarrow says whether each namespace is a place of its own.
+// setNarrow sets whether objects are tallied per namespace or for the whole cluster, and recomputes the tallies.
 func (k *kept) setNarrow(narrow bool) {
 	if narrow == k.narrow {
 		return
@@ -67,8 +69,9 @@ func (k *kept) setNarrow(narrow bool) {
 
 func (in place) name() record.Place { return record.PlaceOf(in.kind.name, in.namespace) }
 
-// mark updates the marks of the view that the sink is about to have, and reports whether they have changed. later has
-// the events that it does not get yet. A place keeps its mark while its follower is replaced.
+// mark updates r.marks, which record how far the sink's view will have progressed after this delivery. It reports
+// whether the marks changed. later holds the events that are not delivered yet. A place keeps its mark while its
+// follower is being replaced.
 func (r *runner) mark(later []member.Event) (changed bool) {
 	next := make(record.Marks, len(r.marks))
 	if r.wrongCluster || !r.announced {
@@ -76,7 +79,7 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 	}
 	lacking := map[*kind]bool{}
 	for _, k := range kinds {
-		lacking[k] = r.lacksChanges(k, later)
+		lacking[k] = r.hasUndeliveredChanges(k, later)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,7 +101,7 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 		}
 		m.Sum = t.sum
 		if lacking[in.kind] || len(objects.gone) > 0 || r.crowded[f] {
-			m.Sum = 0 // these are not the objects that the cluster had at any time
+			m.Sum = 0 // The cluster never had exactly this set of objects.
 		}
 		next[in.name()] = m
 	}
@@ -109,8 +112,8 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 	return true
 }
 
-// lacksChanges reports whether changes of a kind have arrived that the sink is still to get. Deletions that wait for an
-// operator do not count.
-func (r *runner) lacksChanges(k *kind, later []member.Event) bool {
+// hasUndeliveredChanges reports whether changes of a kind have arrived but have not been delivered to the sink.
+// Deletions that wait for an operator do not count.
+func (r *runner) hasUndeliveredChanges(k *kind, later []member.Event) bool {
 	return r.hasDoubts(k) || slices.ContainsFunc(later, func(e member.Event) bool { return e.Kind == k.name })
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// failingPatience is how long a first list may fail before the Source goes on without it. An API server that has just
-// started refuses lists for some seconds.
-const failingPatience = 10 * time.Second
+// firstListGracePeriod is how long the first list of a kind may fail before the Source continues without the kind. An
+// API server that has just started rejects lists for a few seconds.
+const firstListGracePeriod = 10 * time.Second
 
 // skipNewer lets the Source sync without a kind that the RBAC of an earlier release does not allow it to list.
 // Otherwise an upgrade would stop all changes from a cluster, even those of endpoints, until its RBAC is upgraded too.
@@ -25,21 +25,21 @@ func (r *runner) skipNewer(f *follower, err error) {
 	r.reportUnknown(f)
 }
 
-// skipFailing does the same for a custom kind that the API server keeps failing to list, as when its conversion webhook
-// is down. Other replicas may know its objects, so its place gets the zero mark, and what depends on them waits.
-// AccessPolicies become hidden instead.
+// skipFailing lets the Source sync without a custom kind that the API server keeps failing to list, for example because
+// its conversion webhook is down. Other replicas may know the kind's objects, so its place gets the zero record.Mark,
+// and the work that depends on those objects waits. AccessPolicies are reported as hidden instead.
 func (r *runner) skipFailing(f *follower, err error) {
 	var answer apierrors.APIStatus
 	if r.announced || !f.kind.custom || f.kind == access || f.synced || f.skipped || !errors.As(err, &answer) ||
-		answer.Status().Code < http.StatusTooManyRequests || time.Since(f.started) < failingPatience {
+		answer.Status().Code < http.StatusTooManyRequests || time.Since(f.started) < firstListGracePeriod {
 		return
 	}
 	f.skipped = true
 	r.reportUnknown(f)
 }
 
-// reportUnknown reports the kind of a follower as unknown, not as empty, and so each of its objects that is still
-// served. The follower keeps trying, and its first list ends that.
+// reportUnknown reports a follower's kind as unknown rather than empty. It also reports each expected object of the
+// kind as unknown. The follower keeps retrying, and its first successful list clears the unknown state.
 func (r *runner) reportUnknown(f *follower) {
 	k := f.kind
 	r.unknown[k] = true

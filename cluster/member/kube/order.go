@@ -6,8 +6,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// advance records how far a follower has come, and reports whether its delta is to be processed. One that would move
-// the view back is not: the view may be ahead of a watch, because of an object that was read by name.
+// advance updates a follower's revision from d, and reports whether d should be processed. It rejects a delta that
+// would move the view back in time. The view can be ahead of a watch if an object was read by name.
 func (r *runner) advance(d delta) bool {
 	f := d.from
 	switch {
@@ -15,15 +15,15 @@ func (r *runner) advance(d delta) bool {
 		return true
 	case !kubeclient.IsOlder(d.revision, f.revision):
 		f.revision = d.revision
-		return d.whole || !r.overtaken(d)
-	case d.whole: // the list was slow, or etcd was restored: a list that begins now is right in both cases
+		return d.whole || !r.isOutdated(d)
+	case d.whole: // The list was slow, or etcd was restored. A fresh list is correct in both cases.
 		r.restart(f)
 	}
 	return false
 }
 
-// overtaken reports whether a later version is known of the object that a watch has reported as changed or deleted.
-func (r *runner) overtaken(d delta) bool {
+// isOutdated reports whether the stored version of an object is newer than the change or deletion in d.
+func (r *runner) isOutdated(d delta) bool {
 	if d.from.feeds != nil {
 		return false
 	}
@@ -35,7 +35,7 @@ func (r *runner) overtaken(d delta) bool {
 	defer r.mu.Unlock()
 	known := r.kept[d.from.kind]
 	o := known.objects[*id]
-	_, doubted := known.gone[*id] // it may be from before a restore of etcd
+	_, doubted := known.gone[*id] // The stored version may predate a restore of etcd.
 	return o != nil && !doubted && kubeclient.IsOlder(d.revision, o.ResourceVersion)
 }
 
@@ -48,7 +48,7 @@ func (r *runner) restart(f *follower) {
 	case f.only != nil:
 		r.stopSingle(f)
 		r.followSingle(*f.only)
-		r.inbox.signal() // it may have joined an index
+		r.inbox.signal() // The new follower may have joined an index, whose reads the loop starts.
 	default:
 		f.stop()
 		r.followIn(place{f.kind, f.in}, f.version)

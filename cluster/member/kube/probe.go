@@ -23,42 +23,43 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A watch whose packets are dropped, or whose API server has lost touch with etcd, looks like that of a quiet cluster.
-// The marks of other replicas show what it misses, but there may be none, and Secrets have none. So a Source now and
-// then starts a watch of one object, which takes the same way and must deliver it at once.
+// A watch looks idle if its packets are dropped or its API server has lost contact with etcd. Comparing marks with
+// other replicas reveals missed changes, but there may be no other replica, and Secrets have no marks. So a Source
+// periodically probes the API server: it starts a watch of one object, which takes the same network path and must
+// deliver the object at once.
 const (
-	probeEvery = 10 * time.Second
-	probeGap   = 250 * time.Millisecond // pause after each probe
-	lateAfter  = 5 * time.Second        // for which no attempt of a probe has been answered
-	auditEvery = 2 * time.Minute
+	probeInterval = 10 * time.Second
+	minProbePause = 250 * time.Millisecond // pause after each probe
+	lagThreshold  = 5 * time.Second        // a probe that takes longer is reported as errLagging
+	auditInterval = 2 * time.Minute
 )
 
 var errLagging = errors.New("the API server does not deliver changes in time")
 
-// untilTick returns the time until the clock shows a multiple of an interval. Replicas that check a cluster at the same
-// time notice its faults together, so none of them seems better than the others.
+// untilTick returns the time until the wall clock reaches the next multiple of interval. Replicas that check a cluster
+// at the same time notice its faults together, so no replica appears healthier than another.
 func untilTick(interval time.Duration) time.Duration {
 	return time.Until(time.Now().Add(interval).Truncate(interval))
 }
 
-// probe notes whether watches are current, until ctx ends.
+// probe repeatedly checks whether watches deliver changes in time, and records the result. It runs until ctx is done.
 func (r *runner) probe(ctx context.Context) {
 	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem}
-	if slices.Contains(r.only, "Service") { // an edge replica may not watch Namespaces
+	if slices.Contains(r.only, "Service") { // An edge replica has no permission to watch Namespaces.
 		f = &follower{kind: kindOf("Service"), version: "v1",
 			only: &member.Ref{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}}
 	}
 	for {
-		began, next := time.Now(), untilTick(probeEvery)
+		began, next := time.Now(), untilTick(probeInterval)
 		switch err := r.probeOnce(ctx, f, noteWatches); {
-		case err == nil || apierrors.IsForbidden(err): // but no error that a proxy may send
+		case err == nil || apierrors.IsForbidden(err): // Other errors may come from a proxy in front of the API server.
 			r.hearing.record(began)
 		case errors.Is(err, errLagging):
 			next = reconfirm
 		case r.Connected():
-			r.rediscover() // which reports all other faults of the API server
+			r.rediscover() // Discovery reports all other faults of the API server.
 		}
-		if !pause(ctx, probeGap) {
+		if !pause(ctx, minProbePause) {
 			return
 		}
 		select {
@@ -69,30 +70,31 @@ func (r *runner) probe(ctx context.Context) {
 	}
 }
 
-// hearing holds when the last probe began that the API server has answered.
+// hearing records the start time of the last watch probe that the API server answered.
 type hearing struct {
-	asked chan struct{} // holds a token if the next probe must begin at once
+	asked chan struct{} // a value in this channel starts the next probe at once
 
-	mu      sync.Mutex
-	last    time.Time
-	changed chan struct{} // closed and replaced with last
+	mu        sync.Mutex
+	lastProbe time.Time
+	changed   chan struct{} // closed and replaced whenever lastProbe changes
 }
 
 func (h *hearing) record(began time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	close(h.changed)
-	h.last, h.changed = began, make(chan struct{})
+	h.lastProbe, h.changed = began, make(chan struct{})
 }
 
 func (h *hearing) get() (time.Time, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.last, h.changed
+	return h.lastProbe, h.changed
 }
 
-// Heard returns the last time at which changes are known to have reached the Source; Connected needs up to 15 s to
-// notice that they do not. It probes at once, and waits until that time is after the call, or ctx ends.
+// Heard returns the last time at which changes are known to have reached the Source. It is faster than Connected, which
+// needs up to 15 s to notice a failure. Heard starts a probe at once, and waits until a probe that began after the call
+// succeeds, or until ctx is done.
 func (s *Source) Heard(ctx context.Context) time.Time {
 	called := time.Now()
 	select {
@@ -112,7 +114,7 @@ func (s *Source) Heard(ctx context.Context) time.Time {
 	}
 }
 
-// pause waits for a time. It reports false if ctx ends first.
+// pause sleeps for d. It returns false if ctx is done first.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -122,20 +124,20 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// audit probes each kind that has objects, until ctx ends. An API server has a cache for each kind, which can stand
-// still alone, and for all replicas. The objects of such a kind are listed instead.
+// audit periodically probes each kind that has objects, until ctx is done. An API server has one watch cache per kind,
+// and a single cache can stall, which affects all replicas alike. audit relists a kind whose cache has stalled.
 func (r *runner) audit(ctx context.Context) {
-	auditKinds(ctx, func(k *kind) bool { return r.lags(ctx, k) }, func(k *kind) {
-		limited, cancel := context.WithTimeout(ctx, auditEvery)
+	auditKinds(ctx, func(k *kind) bool { return r.isLagging(ctx, k) }, func(k *kind) {
+		limited, cancel := context.WithTimeout(ctx, auditInterval)
 		defer cancel()
-		_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // its followers report their failures
+		_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // The kind's followers report their own failures.
 	})
 }
 
-// auditKinds is the schedule of audit. A kind that lags is listed once for each audit, but probed more often, so that
-// its finding ends soon after the fault.
+// auditKinds runs the schedule of audit. It relists a lagging kind once per auditInterval, but probes it more often, so
+// that its finding clears soon after the fault ends.
 func auditKinds(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
-	for pause(ctx, untilTick(auditEvery)) {
+	for pause(ctx, untilTick(auditInterval)) {
 		var lagging []*kind
 		for _, k := range kinds {
 			if lags(k) {
@@ -143,15 +145,15 @@ func auditKinds(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
 				lagging = append(lagging, k)
 			}
 		}
-		for len(lagging) > 0 && untilTick(auditEvery) > probeEvery && pause(ctx, probeEvery) {
+		for len(lagging) > 0 && untilTick(auditInterval) > probeInterval && pause(ctx, probeInterval) {
 			lagging = slices.DeleteFunc(lagging, func(k *kind) bool { return !lags(k) })
 		}
 	}
 }
 
-// lags probes a kind, and notes the result.
-func (r *runner) lags(ctx context.Context, k *kind) bool {
-	f := r.sampleOf(k)
+// isLagging probes a kind, records the result, and reports whether the kind's watches lag.
+func (r *runner) isLagging(ctx context.Context, k *kind) bool {
+	f := r.probeTarget(k)
 	if f == nil {
 		r.note("watches of "+k.name, nil)
 		return false
@@ -159,8 +161,8 @@ func (r *runner) lags(ctx context.Context, k *kind) bool {
 	return errors.Is(r.probeOnce(ctx, f, "watches of "+k.name), errLagging)
 }
 
-// sampleOf returns what to probe of a kind: one of its objects, or nil if there is none.
-func (r *runner) sampleOf(k *kind) *follower {
+// probeTarget returns a follower that selects one object of a kind, or nil if the kind has no objects.
+func (r *runner) probeTarget(k *kind) *follower {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id := range r.kept[k].objects {
@@ -170,19 +172,19 @@ func (r *runner) sampleOf(k *kind) *follower {
 	return nil
 }
 
-// probeOnce starts a watch, and notes under a subject whether it delivers the newest state in time. It returns
-// errLagging if it has not by the end.
+// probeOnce starts a watch, and checks that it delivers the newest state within lagThreshold. It records the result as
+// a problem under subject. It returns errLagging if the watch times out.
 func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
 	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()
 	noted := make(chan struct{})
-	late := time.AfterFunc(lateAfter, func() { r.note(subject, errLagging); close(noted) })
+	late := time.AfterFunc(lagThreshold, func() { r.note(subject, errLagging); close(noted) })
 	_, err := hedge.Do(limited, func(ctx context.Context) (none struct{}, _ error) {
 		// A streamed list begins only when the API server's cache has caught up with etcd.
-		err := r.api.firstEvent(ctx, f, metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
+		err := r.api.awaitFirstEvent(ctx, f, metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
 			ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan})
 		if err != nil && !apierrors.IsTimeout(err) && ctx.Err() == nil { // the server cannot stream lists
-			err = r.api.firstEvent(ctx, f, metav1.ListOptions{})
+			err = r.api.awaitFirstEvent(ctx, f, metav1.ListOptions{})
 		}
 		return none, err
 	}, nil)
@@ -200,8 +202,8 @@ func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) err
 	return err
 }
 
-// metadataOf returns the client and the options for a request of the metadata of a follower's objects.
-func (a *api) metadataOf(f *follower, o metav1.ListOptions) (metadata.ResourceInterface, metav1.ListOptions) {
+// metadataClient returns a metadata client and list options that select a follower's objects.
+func (a *api) metadataClient(f *follower, o metav1.ListOptions) (metadata.ResourceInterface, metav1.ListOptions) {
 	namespace, name := f.selects()
 	if name != "" {
 		o.FieldSelector = "metadata.name=" + name
@@ -210,9 +212,9 @@ func (a *api) metadataOf(f *follower, o metav1.ListOptions) (metadata.ResourceIn
 	return a.metadata.Resource(resource).Namespace(namespace), o
 }
 
-// firstEvent starts a watch, and waits for its first event.
-func (a *api) firstEvent(ctx context.Context, f *follower, o metav1.ListOptions) error {
-	client, o := a.metadataOf(f, o)
+// awaitFirstEvent starts a watch, and waits for its first event.
+func (a *api) awaitFirstEvent(ctx context.Context, f *follower, o metav1.ListOptions) error {
+	client, o := a.metadataClient(f, o)
 	w, err := client.Watch(ctx, o)
 	if err != nil {
 		return err

@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// Read reads an object of a kind that is read by name, once. It returns nil if there is none.
+// Read fetches one object without watching it. The kind must be one that is read by name, such as Secret. Read returns
+// nil if the object does not exist.
 func (s *Source) Read(ctx context.Context, ref member.Ref) (member.Object, error) {
 	k := kindOf(ref.Kind)
 	if k == nil || !k.byName {

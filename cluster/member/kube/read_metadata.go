@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// ReadMetadata returns the metadata of an object from the API server, not from what the watches have delivered.
+// ReadMetadata reads the metadata of an object directly from the API server, bypassing the watches.
 func (s *Source) ReadMetadata(ctx context.Context, ref member.Ref) (metav1.ObjectMeta, error) {
 	k := kindOf(ref.Kind)
 	s.mu.Lock()

@@ -8,20 +8,20 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// An API server hides the stored fields that the present CRD lacks. So an object changes with its CRD, without an event
-// and without a new resourceVersion. A Source therefore lists a kind again after its CRD has changed. It takes the
-// fields that appear, and keeps those that disappear: see kept.take.
+// An API server hides stored fields that the current CRD lacks. So an object changes when its CRD does, without an
+// event or a new resourceVersion. A Source therefore relists a kind after its CRD has changed. It picks up fields that
+// appear, and keeps fields that disappear; see kept.take.
 
-// schemaDelay is how long the API servers of a cluster get to load a changed CRD.
+// schemaDelay is how long a Source waits for all API servers of a cluster to load a changed CRD.
 const schemaDelay = 5 * time.Second
 
-// redefinitions follows the changes of CRDs.
+// redefinitions tracks changes to CRDs, and schedules relists of their kinds.
 type redefinitions struct {
 	generations map[string]int64    // by the name of the CRD
-	due         map[*kind]time.Time // when a kind is listed again
+	due         map[*kind]time.Time // when to relist each kind
 }
 
-// note takes a version of a CRD.
+// note records the generation of a CRD. If the generation has changed, it schedules a relist of the CRD's kind.
 func (d *redefinitions) note(crd member.Object, now time.Time) {
 	if d.generations == nil {
 		d.generations, d.due = map[string]int64{}, map[*kind]time.Time{}
@@ -35,7 +35,7 @@ func (d *redefinitions) note(crd member.Object, now time.Time) {
 	}
 }
 
-// relistRedefined restarts the followers of the kinds that are due.
+// relistRedefined restarts the followers of each kind whose scheduled relist is due.
 func (r *runner) relistRedefined(now time.Time) {
 	for k, due := range r.redefined.due {
 		if now.Before(due) {

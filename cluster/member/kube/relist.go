@@ -9,14 +9,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Every list is a consistent read. So a place is current once a follower that started later has listed it.
+// Every list is a consistent read. So a Relist call is complete once a follower that started after the call has listed
+// the requested objects.
 
-// relisting is one call of Relist.
+// relisting is the state of one Relist call.
 type relisting struct {
-	place record.Place // "" = all; the namespace event.Any stands for all watches of a kind
-	began time.Time
-	done  chan struct{} // has a value once the sink has the lists
-	asked bool          // discovery was started for it; only the loop uses it
+	place            record.Place // empty means all places; the namespace event.Any means all watches of a kind
+	began            time.Time
+	done             chan struct{} // receives a value once the lists are delivered to the sink
+	discoveryStarted bool          // discovery was started for this call; only the runner's loop uses it
 }
 
 // CatchUp implements member.Prover. It lists everything again.
@@ -42,8 +43,8 @@ func (s *Source) Relist(ctx context.Context, place record.Place) error {
 	}
 }
 
-// answerRelistings restarts the followers that the calls of Relist need, and ends those whose lists the sink has. The
-// loop calls it after it has delivered its events.
+// answerRelistings restarts the followers that pending Relist calls need, and completes each call whose lists have been
+// delivered. The runner's loop calls it after delivering events.
 func (r *runner) answerRelistings() {
 	if !r.announced || r.wrongCluster {
 		return
@@ -72,7 +73,7 @@ func (r *runner) hasRelisted(q *relisting) bool {
 	}
 	for _, f := range concerned {
 		switch {
-		case r.isReported(f):
+		case r.isReportedUnknown(f):
 		case f.started.Before(q.began):
 			r.restart(f)
 			done = false
@@ -83,8 +84,8 @@ func (r *runner) hasRelisted(q *relisting) bool {
 	if len(concerned) > 0 || k == nil || !k.custom || !slices.Contains(r.places(k), place{k, namespace}) {
 		return done
 	}
-	if !q.asked { // Another replica may have seen its CRD.
-		q.asked = true
+	if !q.discoveryStarted { // Another replica may already have seen the kind's CRD.
+		q.discoveryStarted = true
 		r.rediscover()
 	}
 	return r.discovered.After(q.began)
@@ -96,7 +97,7 @@ func (r *runner) watchers() (out []*follower) {
 		out = append(out, f)
 	}
 	for _, f := range r.single {
-		if f.via == nil {
+		if f.sharedIndex == nil {
 			out = append(out, f)
 		}
 	}
@@ -108,21 +109,22 @@ func (r *runner) watchers() (out []*follower) {
 	return out
 }
 
-// isReported reports whether the sink knows that the objects of a follower are unknown, and so concludes nothing.
-func (r *runner) isReported(f *follower) bool {
+// isReportedUnknown reports whether the sink was told that a follower's objects are unknown. The sink then draws no
+// conclusions from their absence.
+func (r *runner) isReportedUnknown(f *follower) bool {
 	if f.kind == access && r.hidden[f.in] {
-		return !r.keeps(f) // those that were read earlier may be outdated
+		return !r.keeps(f) // Policies that were read earlier may be outdated.
 	}
 	return f.denied
 }
 
-// isDelivered reports whether the sink has all that the list of a follower has shown.
+// isDelivered reports whether the sink has received everything in a follower's list.
 func (r *runner) isDelivered(f *follower) bool {
 	if f.feeds == nil {
-		return f.synced && !r.lacksChanges(f.kind, r.events)
+		return f.synced && !r.hasUndeliveredChanges(f.kind, r.events)
 	}
 	for _, m := range f.feeds.members {
-		if (m.due || m.active) && !m.denied {
+		if (m.due || m.inFlight) && !m.denied {
 			return false
 		}
 	}

@@ -104,7 +104,7 @@ func catchesUp(t *testing.T, s *apiserver.Server) {
 	s.Apply(apiserver.GatewayPath("", "gatewayclasses", "fleetgate"), apiserver.GatewayClass)
 	s.Apply(secretPath("s0"), secret("s0"))
 	src, v, dam := followThroughDam(t, s)
-	src.Want(append(secretRefs(manyRequests+1), member.Ref{Kind: "ConfigMap", Namespace: "default", Name: "m"}))
+	src.Want(append(secretRefs(sharedWatchThreshold+1), member.Ref{Kind: "ConfigMap", Namespace: "default", Name: "m"}))
 	v.Until("the answers", func() bool {
 		return v.Exists("Secret default/s0") && v.Gone("Secret default/s1") && v.Gone("ConfigMap default/m")
 	})
@@ -241,7 +241,7 @@ func requestOutrunsItsIndex(t *testing.T, s *apiserver.Server) {
 		next.ServeHTTP(w, r)
 	})
 	src, v := follow(t, proxy.Config)
-	refs := secretRefs(manyRequests + 1)
+	refs := secretRefs(sharedWatchThreshold + 1)
 	src.Request(refs, nil)
 	awaitAnswers(v, refs)
 	src.Request([]member.Ref{{Kind: "Secret", Namespace: "default", Name: "late"}}, nil)

@@ -10,17 +10,18 @@ import (
 	structuralschema "k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
 )
 
-// bounds are the type and the simple limits of a field. The validator of Kubernetes builds itself anew for each value,
-// which takes ten times as long as checking them. So it is asked only about objects that are not plainly valid.
+// bounds holds the type and the simple limits of a schema field, as a fast path for validation. The Kubernetes
+// validator rebuilds itself for each value, which takes ten times as long as checking the bounds. So the full validator
+// runs only on objects that the bounds do not accept.
 type bounds struct {
 	structuralschema.ValueValidation
 	kind       string
 	pattern    *regexp.Regexp
-	items      *bounds // for those of a list, or the values of a map
+	items      *bounds // bounds of a list's items or a map's values
 	properties map[string]*bounds
 }
 
-// newBounds returns nil for a field with any other keyword.
+// newBounds returns the bounds of a schema, or nil if the schema uses a keyword that bounds cannot check.
 func newBounds(s *structuralschema.Structural) *bounds {
 	if s == nil || s.XIntOrString || s.XEmbeddedResource {
 		return nil
@@ -52,8 +53,8 @@ func newBounds(s *structuralschema.Structural) *bounds {
 	return b
 }
 
-// admit reports whether a value is plainly valid.
-func (b *bounds) admit(value any) bool {
+// admitValue reports whether a value is certainly valid. False means that the full validator must decide.
+func (b *bounds) admitValue(value any) bool {
 	if b == nil {
 		return false
 	}
@@ -61,16 +62,16 @@ func (b *bounds) admit(value any) bool {
 	case map[string]any:
 		return b.kind == "object" && b.Enum == nil && b.admitFields(v)
 	case []any:
-		return b.kind == "array" && b.Enum == nil && within(int64(len(v)), b.MinItems, b.MaxItems) &&
-			!slices.ContainsFunc(v, func(item any) bool { return !b.items.admit(item) })
+		return b.kind == "array" && b.Enum == nil && inRange(int64(len(v)), b.MinItems, b.MaxItems) &&
+			!slices.ContainsFunc(v, func(item any) bool { return !b.items.admitValue(item) })
 	case string:
-		return b.kind == "string" && within(int64(utf8.RuneCountInString(v)), b.MinLength, b.MaxLength) &&
-			b.lists(value) && (b.pattern == nil || b.pattern.MatchString(v))
+		return b.kind == "string" && inRange(int64(utf8.RuneCountInString(v)), b.MinLength, b.MaxLength) &&
+			b.enumAllows(value) && (b.pattern == nil || b.pattern.MatchString(v))
 	case int64:
 		return b.kind == "integer" && v >= math.MinInt32 && v <= math.MaxInt32 &&
-			within(float64(v), b.Minimum, b.Maximum) && b.lists(value)
+			inRange(float64(v), b.Minimum, b.Maximum) && b.enumAllows(value)
 	case bool:
-		return b.kind == "boolean" && b.lists(value)
+		return b.kind == "boolean" && b.enumAllows(value)
 	}
 	return false
 }
@@ -81,24 +82,25 @@ func (b *bounds) admitFields(fields map[string]any) bool {
 		if !declared {
 			field = b.items
 		}
-		if !field.admit(value) {
+		if !field.admitValue(value) {
 			return false
 		}
 	}
-	return within(int64(len(fields)), b.MinProperties, b.MaxProperties) &&
+	return inRange(int64(len(fields)), b.MinProperties, b.MaxProperties) &&
 		!slices.ContainsFunc(b.Required, func(name string) bool { return fields[name] == nil })
 }
 
-func (b *bounds) lists(scalar any) bool {
+func (b *bounds) enumAllows(scalar any) bool {
 	return b.Enum == nil ||
 		slices.ContainsFunc(b.Enum, func(e structuralschema.JSON) bool { return e.Object == scalar })
 }
 
-func within[T int64 | float64](n T, least, most *T) bool {
+func inRange[T int64 | float64](n T, least, most *T) bool {
 	return (least == nil || n >= *least) && (most == nil || n <= *most)
 }
 
-// admitObject is admit for a whole object. Its metadata are checked elsewhere, unless the schema has limits for them.
+// admitObject is like admitValue for a whole object. It skips the metadata, which is checked elsewhere, unless the
+// schema has limits for it.
 func (b *bounds) admitObject(object map[string]any) bool {
 	if b == nil {
 		return false
@@ -107,5 +109,5 @@ func (b *bounds) admitObject(object map[string]any) bool {
 		defer func(whole any) { object["metadata"] = whole }(object["metadata"])
 		object["metadata"] = map[string]any{}
 	}
-	return b.admit(object)
+	return b.admitValue(object)
 }

@@ -15,16 +15,16 @@ import (
 // parser finds the objects in the documents of one file.
 type parser struct {
 	Options
-	file     string
-	known    map[string]Entry // valid objects by source
-	out      File
-	document int   // number of the current document, 1-based
-	sizes    sizes // sizes in the current document
-	budget   int64 // size that the remaining documents may have after their aliases are expanded
-	strays   int   // problems of documents that nobody meant as Kubernetes objects
+	file        string
+	known       map[string]Entry // valid objects by source
+	out         File
+	document    int   // number of the current document, 1-based
+	sizes       sizes // sizes of the anchored nodes in the current document
+	aliasBudget int64 // size that the remaining documents may have after their aliases are expanded
+	nonObjects  int   // number of problems in documents that are not meant as Kubernetes objects
 }
 
-// typeMeta is what an object says about its type.
+// typeMeta holds the apiVersion and kind of an object.
 type typeMeta struct{ apiVersion, kind string }
 
 func typeMetaOf(root *yaml.Node) typeMeta {
@@ -33,7 +33,7 @@ func typeMetaOf(root *yaml.Node) typeMeta {
 
 func (t typeMeta) group() string {
 	group, version := groupVersion(t.apiVersion)
-	if group == "" && strings.Contains(version, ".") { // the version was forgotten
+	if group == "" && strings.Contains(version, ".") { // apiVersion has a group but no version.
 		return version
 	}
 	return group
@@ -41,7 +41,7 @@ func (t typeMeta) group() string {
 
 func (t typeMeta) isList() bool { return strings.HasSuffix(t.kind, "List") }
 
-// run parses a file. A syntax error makes all of it invalid, because the file may be half written.
+// run parses a file. A syntax error makes the whole file invalid, because the file may be only partly written.
 func (p *parser) run(data []byte) (out File) {
 	broken := func(problem member.Problem) File {
 		return File{Refused: map[member.Ref]bool{}, Opaque: true, Broken: true, Problems: []member.Problem{problem}}
@@ -55,14 +55,14 @@ func (p *parser) run(data []byte) (out File) {
 	if len(data) > MaxFile {
 		return broken(TooLarge(p.file, MaxFile))
 	}
-	p.out.Refused, p.budget = map[member.Ref]bool{}, maxObject
-	for piece := range pieces(toUTF8(data)) {
+	p.out.Refused, p.aliasBudget = map[member.Ref]bool{}, maxObject
+	for piece := range splitFile(toUTF8(data)) {
 		p.document++
 		if f := p.parsePiece(piece); f != nil {
 			return broken(member.Problem{File: p.file, Document: p.document, Line: f.line, Message: f.message})
 		}
 	}
-	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.strays > 0 && p.strays == len(p.out.Problems)
+	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.nonObjects > 0 && p.nonObjects == len(p.out.Problems)
 	slices.SortStableFunc(p.out.Problems, func(a, b member.Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), strings.Compare(a.Field, b.Field),
 			strings.Compare(a.Message, b.Message))
@@ -76,9 +76,9 @@ func (p *parser) parsePiece(text piece) *fault {
 			return f
 		}
 	}
-	roots, f := p.trees(text)
+	roots, f := p.parseTrees(text)
 	if len(roots) == 0 && f == nil && text.line == 1 {
-		p.document-- // comments before the first separator are no document
+		p.document-- // Comments before the first separator do not count as a document.
 	}
 	for i, root := range roots {
 		p.document += min(i, 1)
@@ -89,14 +89,14 @@ func (p *parser) parsePiece(text piece) *fault {
 	return f
 }
 
-// parseLarge handles a large document without building its whole tree, if it can: a list item by item, and an object of
-// an unrelated kind not at all.
+// parseLarge tries to handle a large document without building its whole syntax tree. It parses a list item by item,
+// and skips an object of an unrelated kind. done reports whether it handled the document.
 func (p *parser) parseLarge(text piece) (done bool, f *fault) {
-	t, fits := text.typeMeta(), len(text.text) <= maxText
-	anchors := !text.json && (bytes.Contains(text.text, []byte(": &")) || bytes.Contains(text.text, []byte("- &")))
+	t, fits := text.typeMeta(), len(text.text) <= maxTextSize
+	anchors := !text.isJSON && (bytes.Contains(text.text, []byte(": &")) || bytes.Contains(text.text, []byte("- &")))
 	if t.isList() && !(fits && anchors) { // items that share anchors can only be parsed together
-		items := text.items()
-		return len(items) > 0, p.parseCutItems(items, t)
+		items := text.splitItems()
+		return len(items) > 0, p.parseSplitItems(items, t)
 	}
 	wanted := p.Raw && (len(p.Kinds) == 0 || slices.Contains(p.Kinds, t.kind))
 	if k, mistake := findKind(t); fits || wanted || t.kind == "" || k != nil || mistake != nil {
@@ -107,13 +107,13 @@ func (p *parser) parseLarge(text piece) (done bool, f *fault) {
 	return true, nil
 }
 
-func (p *parser) parseCutItems(items []piece, list typeMeta) *fault {
+func (p *parser) parseSplitItems(items []piece, list typeMeta) *fault {
 	for _, item := range items {
-		roots, f := p.trees(item)
+		roots, f := p.parseTrees(item)
 		if f != nil {
 			return f
 		}
-		if !item.json {
+		if !item.isJSON {
 			roots = roots[0].Content
 		}
 		for _, root := range roots {
@@ -123,39 +123,40 @@ func (p *parser) parseCutItems(items []piece, list typeMeta) *fault {
 	return nil
 }
 
-// trees parses a piece, unless it is too large before or after its aliases are expanded.
-func (p *parser) trees(text piece) ([]*yaml.Node, *fault) {
-	if len(text.text) > maxText {
-		return nil, cmp.Or(text.notJSON, textTooLarge(text))
+// parseTrees returns the syntax trees of a piece. It fails if the piece is too large before or after its aliases are
+// expanded.
+func (p *parser) parseTrees(text piece) ([]*yaml.Node, *fault) {
+	if len(text.text) > maxTextSize {
+		return nil, cmp.Or(text.jsonSyntaxFault, textTooLarge(text))
 	}
 	roots, f := text.parse()
 	p.sizes = sizes{}
-	p.budget += maxGrowth * int64(len(text.text))
+	p.aliasBudget += maxAliasGrowth * int64(len(text.text))
 	for _, root := range roots {
-		p.budget -= p.sizes.of(root)
-		if p.budget < 0 {
+		p.aliasBudget -= p.sizes.of(root)
+		if p.aliasBudget < 0 {
 			return nil, aliasBomb(root.Line)
 		}
 	}
-	p.budget = min(p.budget, maxObject) // what one document leaves must not pay for the aliases of another
+	p.aliasBudget = min(p.aliasBudget, maxObject) // Later documents must not inherit a large unused budget.
 	return roots, f
 }
 
-// parseNode parses an object, or the items of a list. list is the list that the node is an item of, if any.
+// parseNode parses an object, or the items of a list. If the node is itself a list item, list is the type of that list.
 func (p *parser) parseNode(root *yaml.Node, list typeMeta) {
 	root = resolveAlias(root)
 	t := typeMetaOf(root)
-	if t == (typeMeta{}) && list.isList() && root.Kind == yaml.MappingNode { // an API server leaves them out
+	if t == (typeMeta{}) && list.isList() && root.Kind == yaml.MappingNode { // API servers omit the type of list items.
 		t = typeMeta{list.apiVersion, strings.TrimSuffix(list.kind, "List")}
 	}
 	k, mistake := findKind(t)
 	items := lookup(root, "items")
-	switch second := secondKind(root); {
+	switch second := duplicateKindKey(root); {
 	case second != nil:
 		p.refuse(nil, root, fault{line: second.Line, field: "kind",
 			message: `the document has two kinds. Put a line "---" between its objects`})
 	case t.apiVersion == "" || t.kind == "":
-		p.refuseStray(root, t)
+		p.refuseNonObject(root, t)
 	case t.isList() && items != nil:
 		p.parseItems(root, items, t)
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, t.kind):
@@ -166,15 +167,16 @@ func (p *parser) parseNode(root *yaml.Node, list typeMeta) {
 	case mistake != nil:
 		p.refuseKind(root, t.kind, *mistake)
 	case k == nil:
-		p.skip(root, t)
+		p.skipObject(root, t)
 	default:
 		p.parseObject(k, root, t.apiVersion)
 	}
 }
 
-// secondKind returns the repeated key "kind" of objects that were joined without a separator, if that may hide one that
-// Fleetgate reads: kubectl would apply only the last.
-func secondKind(root *yaml.Node) *yaml.Node {
+// duplicateKindKey detects objects that were concatenated without a "---" separator. It returns the repeated "kind" key
+// if the repetition may hide an object that Fleetgate reads, because kubectl would apply only the last object.
+// Otherwise it returns nil.
+func duplicateKindKey(root *yaml.Node) *yaml.Node {
 	first := ""
 	for i := 0; root.Kind == yaml.MappingNode && i+1 < len(root.Content); i += 2 {
 		if root.Content[i].Value != "kind" {

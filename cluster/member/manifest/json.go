@@ -11,14 +11,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// JSON is not read by the YAML parser, which refuses some of it: surrogate pairs, "\/", and several objects in a row.
+// JSON has its own parser here, because the YAML parser rejects some valid JSON: surrogate pairs, "\/", and several
+// objects in a row.
 
 var (
 	newline       = []byte("\n")
 	looksLikeJSON = regexp.MustCompile(`^\{\s*"`)
 )
 
-// splitJSON yields the JSON objects with which a piece begins, and then the rest as YAML. It reports whether to go on.
+// splitJSON yields each JSON object at the start of a piece, and then the remaining text as YAML. It returns false if
+// yield does.
 func splitJSON(p piece, yield func(piece) bool) bool {
 	for {
 		object := bytes.TrimLeft(p.text, " \t\r\n")
@@ -29,13 +31,13 @@ func splitJSON(p piece, yield func(piece) bool) bool {
 		decoder := json.NewDecoder(bytes.NewReader(object))
 		if err := decoder.Decode(&struct{}{}); err != nil {
 			if looksLikeJSON.Match(object) {
-				p.notJSON = jsonFault(object, line, err)
+				p.jsonSyntaxFault = jsonFault(object, line, err)
 			}
 			return yield(p)
 		}
 		object, p.text = object[:decoder.InputOffset()], object[decoder.InputOffset():]
 		p.line = line + bytes.Count(object, newline)
-		if !yield(piece{text: object, line: line, json: true}) {
+		if !yield(piece{text: object, line: line, isJSON: true}) {
 			return false
 		}
 		if len(bytes.TrimSpace(p.text)) == 0 {
@@ -44,7 +46,7 @@ func splitJSON(p piece, yield func(piece) bool) bool {
 	}
 }
 
-// jsonFault describes a syntax error in a text that begins in the given line.
+// jsonFault converts a JSON syntax error into a fault. line is the line of the file on which text begins.
 func jsonFault(text []byte, line int, err error) *fault {
 	before := bytes.TrimSpace(text)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -54,11 +56,11 @@ func jsonFault(text []byte, line int, err error) *fault {
 		message: fmt.Sprintf("invalid JSON: %v. Correct the syntax at or just above this line", err)}
 }
 
-// jsonReader reads the tokens of a piece, and knows their lines.
+// jsonReader reads the JSON tokens of a piece, and tracks their line numbers.
 type jsonReader struct {
 	*json.Decoder
 	piece
-	counted int // bytes of the text that line accounts for
+	countedBytes int // offset up to which newlines have been counted in line
 }
 
 func newJSONReader(p piece) *jsonReader {
@@ -69,21 +71,21 @@ func newJSONReader(p piece) *jsonReader {
 
 // lineAt returns the line of an offset. Offsets must not decrease from call to call.
 func (r *jsonReader) lineAt(offset int) int {
-	r.line += bytes.Count(r.text[r.counted:offset], newline)
-	r.counted = offset
+	r.line += bytes.Count(r.text[r.countedBytes:offset], newline)
+	r.countedBytes = offset
 	return r.line
 }
 
 // parseJSON returns the tree that the YAML parser would return for the same value.
 func parseJSON(p piece) ([]*yaml.Node, *fault) {
-	root, err := newJSONReader(p).node()
+	root, err := newJSONReader(p).readNode()
 	if err != nil {
 		return nil, jsonFault(p.text, p.line, err)
 	}
 	return []*yaml.Node{root}, nil
 }
 
-func (r *jsonReader) node() (*yaml.Node, error) {
+func (r *jsonReader) readNode() (*yaml.Node, error) {
 	token, err := r.Token()
 	if err != nil {
 		return nil, err
@@ -101,16 +103,16 @@ func (r *jsonReader) node() (*yaml.Node, error) {
 		if token == '[' {
 			n.Kind = yaml.SequenceNode
 		}
-		return n, r.children(n)
+		return n, r.readChildren(n)
 	default:
 		n.Value = "null"
 	}
 	return n, nil
 }
 
-func (r *jsonReader) children(n *yaml.Node) error {
+func (r *jsonReader) readChildren(n *yaml.Node) error {
 	for r.More() {
-		child, err := r.node()
+		child, err := r.readNode()
 		if err != nil {
 			return err
 		}
@@ -122,7 +124,7 @@ func (r *jsonReader) children(n *yaml.Node) error {
 
 func jsonTypeMeta(text []byte) typeMeta {
 	var head struct{ APIVersion, Kind string }
-	_ = json.Unmarshal(text, &head) // a field of another type stays empty
+	_ = json.Unmarshal(text, &head) // A field that is not a string stays empty.
 	return typeMeta{head.APIVersion, head.Kind}
 }
 
@@ -143,7 +145,7 @@ func jsonItems(p piece) []piece {
 	var raw json.RawMessage
 	for r.More() && r.Decode(&raw) == nil {
 		end := int(r.InputOffset())
-		items = append(items, piece{text: p.text[end-len(raw) : end], line: r.lineAt(end - len(raw)), json: true})
+		items = append(items, piece{text: p.text[end-len(raw) : end], line: r.lineAt(end - len(raw)), isJSON: true})
 	}
 	return items
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// Raw is an object of any kind that is not validated. See Options.Raw.
+// Raw is an unvalidated object of any kind. See Options.Raw.
 type Raw struct {
 	Ref       member.Ref     // always has a namespace: only a CRD tells whether the kind is namespaced
 	Fields    map[string]any // includes apiVersion and kind
@@ -14,7 +14,7 @@ type Raw struct {
 	Encrypted bool // the object is encrypted with SOPS
 }
 
-// keepRaw records an object as the file has it.
+// keepRaw records an object as it appears in the file, without validation.
 func (p *parser) keepRaw(root *yaml.Node, t typeMeta) {
 	ref := p.refOf(root, t.kind)
 	if size := p.sizes.of(root); size > maxObject {

@@ -7,21 +7,23 @@ import (
 )
 
 const (
-	// MaxFile is the size of the largest file, in bytes. It holds 100,000 routes as `kubectl get -o yaml` prints them.
+	// MaxFile is the maximum size of a file in bytes. It is enough for 100,000 routes as `kubectl get -o yaml` prints
+	// them.
 	MaxFile = 256 << 20
-	// maxObject is the size of the largest object as JSON. It is an API server's limit for the body of a request.
+	// maxObject is the maximum size in bytes of an object as JSON. It equals the API server's limit for a request body.
 	maxObject = 3 << 20
-	// maxText is the size of the largest text that is parsed at once. It leaves room for indentation and comments.
-	maxText = 16 << 20
-	// maxGrowth limits how many times larger than its text aliases may make a file, beyond the size of one object.
-	maxGrowth = 20
+	// maxTextSize is the maximum size in bytes of a text that is parsed at once. It leaves room for indentation and
+	// comments.
+	maxTextSize = 16 << 20
+	// maxAliasGrowth is the maximum factor by which aliases may expand a file, beyond an allowance of maxObject bytes.
+	maxAliasGrowth = 20
 	// maxDepth limits the recursion of all functions that walk a value.
 	maxDepth = 200
-	// endless is the size of a value that contains itself.
-	endless = 1 << 40
+	// infiniteSize is the size of a value that contains itself.
+	infiniteSize = 1 << 40
 )
 
-// sizes holds the sizes of the nodes that have an anchor. With it, measuring a document takes as long as reading its
+// sizes caches the sizes of the nodes that have an anchor. The cache keeps the time to measure a document linear in its
 // text, however much its aliases expand.
 type sizes map[*yaml.Node]int64
 
@@ -32,11 +34,11 @@ func (s sizes) of(n *yaml.Node) int64 {
 		return size
 	}
 	if n.Anchor != "" {
-		s[n] = endless
+		s[n] = infiniteSize
 	}
 	size := int64(len(n.Value) + len(`"",`))
 	for _, c := range n.Content {
-		size = min(size+s.of(c), endless)
+		size = min(size+s.of(c), infiniteSize)
 	}
 	if n.Anchor != "" {
 		s[n] = size
@@ -51,10 +53,10 @@ func objectTooLarge(line int, size int64) fault {
 
 func textTooLarge(p piece) *fault {
 	return &fault{line: p.line, message: fmt.Sprintf("the document has %d bytes, but the limit is %d, and %d for an "+
-		"object as JSON. Split it", len(p.text), maxText, maxObject)}
+		"object as JSON. Split it", len(p.text), maxTextSize, maxObject)}
 }
 
 func aliasBomb(line int) *fault {
 	return &fault{line: line, message: fmt.Sprintf("aliases make the file more than %d times as large as its text, or "+
-		"refer to themselves. Write it without aliases", maxGrowth)}
+		"refer to themselves. Write it without aliases", maxAliasGrowth)}
 }

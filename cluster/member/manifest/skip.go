@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// Skipped is an object that is not checked.
+// Skipped describes an object that the parser did not validate.
 type Skipped struct {
 	Why      Reason
 	Group    string
@@ -20,10 +20,11 @@ type Skipped struct {
 	Document int
 	Line     int
 	Spec     map[string]any   // set for a custom resource that Fleetgate does not read
-	Problems []member.Problem // the file's problems that follow from Why
+	Problems []member.Problem // the problems that were reported because of Why
 }
 
-// Reason is why an object is not checked. All but Unrelated are problems for a reader who has to serve the object.
+// Reason is the reason why an object was skipped. For a caller that must serve the object, every Reason except
+// Unrelated is a problem.
 type Reason int
 
 const (
@@ -37,8 +38,8 @@ const (
 	Variables
 )
 
-// skip records an object of a kind that Fleetgate does not read.
-func (p *parser) skip(root *yaml.Node, t typeMeta) {
+// skipObject records an object of a kind that Fleetgate does not read.
+func (p *parser) skipObject(root *yaml.Node, t typeMeta) {
 	s := Skipped{Group: t.group(), Ref: p.refOf(root, t.kind), Document: p.document, Line: root.Line}
 	if spec := lookup(root, "spec"); spec != nil && t.kind != "CustomResourceDefinition" && !builtinGroup(s.Group) {
 		value, _ := converter{lenient: true}.convert(spec, "", 0)
@@ -87,15 +88,16 @@ func (p *parser) skipEncrypted(root *yaml.Node, t typeMeta) {
 	p.out.Skipped = append(p.out.Skipped, s)
 }
 
-var variable = regexp.MustCompile(`\$\{[A-Za-z_][^}]*\}`)
+var variablePattern = regexp.MustCompile(`\$\{[A-Za-z_][^}]*\}`)
 
-// refuseInvalid records the faults of an object of a kind that Fleetgate reads, and notes those that variables cause.
+// refuseInvalid records the faults of an invalid object whose kind Fleetgate reads. If unsubstituted ${variables} cause
+// a fault, it also records the object as Skipped.
 func (p *parser) refuseInvalid(k *Kind, key *member.Ref, root *yaml.Node, faults []fault) {
 	s := Skipped{Why: Variables, Group: k.group, Document: p.document, Line: root.Line}
 	for _, f := range faults {
-		name := variable.FindString(f.value)
+		name := variablePattern.FindString(f.value)
 		if node, _ := nodeAt(root, f.field); name == "" && !f.unknown {
-			name = variable.FindString(node.Value)
+			name = variablePattern.FindString(node.Value)
 		}
 		if name == "" {
 			p.refuse(key, root, f)
@@ -110,8 +112,8 @@ func (p *parser) refuseInvalid(k *Kind, key *member.Ref, root *yaml.Node, faults
 	}
 }
 
-// refuseStray records a document that is no Kubernetes object.
-func (p *parser) refuseStray(root *yaml.Node, t typeMeta) {
+// refuseNonObject records a problem for a document that is not a Kubernetes object.
+func (p *parser) refuseNonObject(root *yaml.Node, t typeMeta) {
 	f := fault{line: root.Line, field: "apiVersion", message: "the field is required and must be of type string. Add it"}
 	if t.apiVersion != "" {
 		f.field = "kind"
@@ -123,13 +125,13 @@ func (p *parser) refuseStray(root *yaml.Node, t typeMeta) {
 			typeName(value))}
 	}
 	p.refuse(nil, root, f)
-	if !meantAsObject(root) && (root.Kind != yaml.SequenceNode || !slices.ContainsFunc(root.Content, meantAsObject)) {
-		p.strays++
+	if !looksLikeObject(root) && (root.Kind != yaml.SequenceNode || !slices.ContainsFunc(root.Content, looksLikeObject)) {
+		p.nonObjects++
 	}
 }
 
-// meantAsObject reports whether a map without apiVersion or kind has other traits of an object that Fleetgate reads.
-func meantAsObject(n *yaml.Node) bool {
+// looksLikeObject reports whether a map without apiVersion or kind has other traits of an object that Fleetgate reads.
+func looksLikeObject(n *yaml.Node) bool {
 	t := typeMetaOf(n)
 	k := kindCalled(t.kind)
 	named := lookup(lookup(n, "metadata"), "name") != nil

@@ -20,10 +20,10 @@ import (
 // piece is the text of a document, or of an item of a list. Files are parsed piece by piece, because a syntax tree
 // needs twenty times the memory of its text.
 type piece struct {
-	text    []byte
-	line    int // line of the file in which the text begins
-	json    bool
-	notJSON *fault // why text that looks like JSON is not JSON; it may still be YAML
+	text            []byte
+	line            int // line of the file in which the text begins
+	isJSON          bool
+	jsonSyntaxFault *fault // set if the text looks like JSON but is invalid; it may still be valid YAML
 }
 
 var byteOrderMark = []byte("\ufeff")
@@ -33,12 +33,13 @@ func toUTF8(data []byte) []byte {
 	if utf8.Valid(data) {
 		return data
 	}
-	text, _, _ := transform.Bytes(unicode.BOMOverride(unicode.UTF8.NewDecoder()), data) // it replaces, and never fails
+	// The decoder replaces invalid bytes, so it never fails.
+	text, _, _ := transform.Bytes(unicode.BOMOverride(unicode.UTF8.NewDecoder()), data)
 	return text
 }
 
-// pieces splits a file as kubectl does: at lines of "---", and between JSON objects.
-func pieces(text []byte) iter.Seq[piece] {
+// splitFile splits a file as kubectl does: at lines of "---", and between JSON objects.
+func splitFile(text []byte) iter.Seq[piece] {
 	return func(yield func(piece) bool) {
 		begin, end, first, number, directive := 0, 0, 1, 0, false
 		flush := func() bool {
@@ -66,12 +67,12 @@ func isSeparator(line []byte) bool {
 
 // parse returns the syntax trees of a piece, with the line numbers of the file.
 func (p piece) parse() ([]*yaml.Node, *fault) {
-	if p.json {
+	if p.isJSON {
 		return parseJSON(p)
 	}
 	roots, err := parseYAML(p.text)
 	if err != nil {
-		return nil, cmp.Or(p.notJSON, p.syntaxFault(err))
+		return nil, cmp.Or(p.jsonSyntaxFault, p.syntaxFault(err))
 	}
 	for _, root := range roots {
 		shiftLines(root, p.line-1)
@@ -120,10 +121,12 @@ func (p piece) syntaxFault(err error) *fault {
 		message: fmt.Sprintf("invalid YAML: %s. %s", syntaxPrefix.ReplaceAllString(err.Error(), ""), remedy)}
 }
 
-// errorLine returns the first line up to which a text has the same error as the whole text, and its number. The YAML
-// library names the line in which the enclosing map or list begins, which may be far above the mistake, or none.
+// errorLine finds the line of a syntax error, and returns its number and text. It searches for the shortest prefix of
+// lines that fails with the same error as the whole text. The YAML library reports either no line, or the line on which
+// the enclosing map or list begins, which may be far above the error.
 func errorLine(text []byte) (number int, line []byte) {
-	// After an empty line, the library's message names that beginning even if it is the text's first line.
+	// Prepend an empty line, because the library omits the line number if the enclosing map or list begins on the first
+	// line.
 	text = append([]byte("\n"), text...)
 	var ends []int
 	end := 0
@@ -141,7 +144,7 @@ func errorLine(text []byte) (number int, line []byte) {
 
 // typeMeta returns the apiVersion and kind of a piece without parsing all of it.
 func (p piece) typeMeta() typeMeta {
-	if p.json {
+	if p.isJSON {
 		return jsonTypeMeta(p.text)
 	}
 	var head []byte
@@ -151,16 +154,16 @@ func (p piece) typeMeta() typeMeta {
 		}
 	}
 	roots, err := parseYAML(head)
-	if err != nil || len(roots) != 1 || secondKind(roots[0]) != nil {
+	if err != nil || len(roots) != 1 || duplicateKindKey(roots[0]) != nil {
 		return typeMeta{}
 	}
 	return typeMetaOf(roots[0])
 }
 
-// items cuts a list into its items without parsing it. In YAML, each piece is a sequence of one item. It returns nil if
-// the items are not written in block style, as kubectl writes them.
-func (p piece) items() []piece {
-	if p.json {
+// splitItems splits a list into its items without parsing it. For YAML, each piece is a sequence with one item. It
+// returns nil unless the items are in block style, which is the style that kubectl writes.
+func (p piece) splitItems() []piece {
+	if p.isJSON {
 		return jsonItems(p)
 	}
 	var items []piece

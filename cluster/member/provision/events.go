@@ -17,27 +17,29 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-var events = schema.GroupVersionResource{Version: "v1", Resource: "events"}
+var eventsResource = schema.GroupVersionResource{Version: "v1", Resource: "events"}
 
-// telling selects the events that say what no status does: why a Service has no load balancer, and why a DaemonSet
-// has no pods. Events have no labels, so those about the objects of others are among them.
-var telling = []string{"involvedObject.kind=Service", "involvedObject.kind=DaemonSet,reason=FailedCreate"}
+// eventSelectors select the Events that report problems which no status shows: why a Service has no load balancer, and
+// why a DaemonSet has no pods. Events have no labels, so the selectors also match Events about objects that Fleetgate
+// does not own.
+var eventSelectors = []string{"involvedObject.kind=Service", "involvedObject.kind=DaemonSet,reason=FailedCreate"}
 
 const (
 	// Events have a budget of their own, so that a flood of them cannot stop provisioning.
 	maxEvents, maxEventBytes = 20_000, 64 << 20
-	// eventsWait is how long a new writer waits for them. Until it has them, it reports no trouble that only they show.
-	eventsWait = 3 * time.Second
+	// eventsSyncTimeout is how long a new writer waits for the first list of Events. Until the list arrives, the writer
+	// does not report the problems that only Events show.
+	eventsSyncTimeout = 3 * time.Second
 )
 
-// withEvents is a view of fleets that also has the events about their objects, if they can be read.
-type withEvents struct {
+// viewWithEvents is a view of fleets that also includes the Events about their objects, if Events can be read.
+type viewWithEvents struct {
 	fleets
-	events fleets // by the name of the object that they are about
+	events fleets // indexed by the name of the involved object
 }
 
 // Of implements fleet.View.
-func (v withEvents) Of(namespace, gateway string) []fleet.Object {
+func (v viewWithEvents) Of(namespace, gateway string) []fleet.Object {
 	out := v.fleets.Of(namespace, gateway)
 	names := map[string]bool{}
 	for _, o := range out {
@@ -49,10 +51,11 @@ func (v withEvents) Of(namespace, gateway string) []fleet.Object {
 	return out
 }
 
-// followEvents adds events to a view. It returns when they are complete, have been refused, or take too long.
-func (c *Client) followEvents(ctx context.Context, of fleets) withEvents {
-	view, budget := withEvents{fleets: of}, kubeclient.NewBudget(maxEvents, maxEventBytes)
-	waiting, giveUp := context.WithTimeout(ctx, eventsWait)
+// followEvents adds Events to a view. It returns when the Events are listed, a request fails, or eventsSyncTimeout
+// expires.
+func (c *Client) followEvents(ctx context.Context, of fleets) viewWithEvents {
+	view, budget := viewWithEvents{fleets: of}, kubeclient.NewBudget(maxEvents, maxEventBytes)
+	waiting, giveUp := context.WithTimeout(ctx, eventsSyncTimeout)
 	defer giveUp()
 	var once sync.Once
 	report := func(err error) {
@@ -67,15 +70,15 @@ func (c *Client) followEvents(ctx context.Context, of fleets) withEvents {
 		}
 	}
 	for _, namespace := range c.namespaces() {
-		for _, selector := range telling {
-			p := &provisioned{namespace: namespace, of: involved, synced: make(chan struct{}), budget: budget,
-				report: report, changed: of.notifyNamed}
+		for _, selector := range eventSelectors {
+			p := &provisioned{namespace: namespace, of: involvedObjectOf, synced: make(chan struct{}), budget: budget,
+				report: report, changed: of.notifyByName}
 			p.Indexer = cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{belongsTo: p.indexed})
-			go c.link.Reflect(ctx, events.Resource, c.eventsListWatch(budget, namespace, selector, report), p)
+			go c.link.Reflect(ctx, eventsResource.Resource, c.eventsListWatch(budget, namespace, selector, report), p)
 			view.events = append(view.events, p)
 		}
 	}
-	_ = view.events.wait(waiting) // fleets are provisioned without events too
+	_ = view.events.wait(waiting) // Provisioning continues even without Events.
 	return view
 }
 
@@ -83,21 +86,21 @@ func (c *Client) eventsListWatch(budget *kubeclient.Budget, namespace, selector 
 	report func(error)) cache.ListerWatcher {
 	return kubeclient.ListWatch(budget.Reserve(), func(o *metav1.ListOptions) { o.FieldSelector = selector }, report,
 		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			return c.list(ctx, events, namespace, o)
+			return c.list(ctx, eventsResource, namespace, o)
 		},
 		func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			return c.client.Resource(events).Namespace(namespace).Watch(ctx, o)
+			return c.client.Resource(eventsResource).Namespace(namespace).Watch(ctx, o)
 		})
 }
 
-// involved returns the object that an event is about.
-func involved(event *unstructured.Unstructured) (namespace, name string) {
+// involvedObjectOf returns the namespace and name of the object that an Event is about.
+func involvedObjectOf(event *unstructured.Unstructured) (namespace, name string) {
 	name, _, _ = unstructured.NestedString(event.Object, "involvedObject", "name")
 	return event.GetNamespace(), name
 }
 
-// notifyNamed reports a change of the Gateways that have an object of a name.
-func (f fleets) notifyNamed(namespace, name string) {
+// notifyByName reports a change for each Gateway whose fleet has an object with the given namespace and name.
+func (f fleets) notifyByName(namespace, name string) {
 	for _, p := range f {
 		if o, there, _ := p.GetByKey(namespace + "/" + name); there {
 			p.notify(o)

@@ -123,7 +123,7 @@ func eventsAreOptional(t *testing.T, s *apiserver.Server) {
 		t.Fatal(err)
 	}
 	s.WaitFor("events to be forbidden", func() bool {
-		_, err := i.list(t.Context(), events, "edge", metav1.ListOptions{})
+		_, err := i.list(t.Context(), eventsResource, "edge", metav1.ListOptions{})
 		return apierrors.IsForbidden(err)
 	})
 	state := provisionOne(t, i, gatewayWithPorts("troubled"))

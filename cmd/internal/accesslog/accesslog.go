@@ -1,5 +1,5 @@
-// Package accesslog reads the requests in the access logs of Fleetgate's Envoys and of ingress-nginx, as text or JSON.
-// The format is recognized line by line, because logs are often collected from several pods.
+// Package accesslog reads requests from the text or JSON access logs of Fleetgate's Envoys and of ingress-nginx. It
+// detects the format of each line separately, because logs are often collected from several pods.
 package accesslog
 
 import (
@@ -16,40 +16,40 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Request is what a line says about a request and its answer. A field that the line lacks is empty.
+// Request describes the request and response in one log line. Fields that the line lacks are empty.
 type Request struct {
 	Method string `json:"method"`
 	Target string `json:"target"`           // path and query
 	Host   string `json:"host,omitempty"`   // in lower case; may have a port
 	Scheme string `json:"scheme,omitempty"` // http or https
 	Client string `json:"client,omitempty"` // IP address
-	// Route is the route that answered in Fleetgate, as "Kind namespace/name".
+	// Route is the Fleetgate route that handled the request, as "Kind namespace/name".
 	Route string `json:"route,omitempty"`
-	// Nginx is what ingress-nginx did. It is zero in a line of Fleetgate.
+	// Nginx describes how ingress-nginx handled the request. It is zero for a line from Fleetgate.
 	Nginx Nginx `json:"nginx,omitzero"`
 }
 
-// Nginx is what ingress-nginx did with a request.
+// Nginx describes how ingress-nginx handled a request.
 type Nginx struct {
 	Status    int    `json:"status"`
 	Upstream  string `json:"upstream,omitempty"` // NAMESPACE-SERVICE-PORT, or DefaultUpstream
-	Canary    string `json:"canary,omitempty"`   // the upstream that it chose instead
+	Canary    string `json:"canary,omitempty"`   // the canary upstream that nginx chose instead
 	Forwarded bool   `json:"forwarded,omitempty"`
-	// StatusOnly means that the line does not say whether nginx answered by itself, or which backend did.
+	// StatusOnly means that the line does not show whether nginx or a backend responded, or which backend.
 	StatusOnly bool `json:"statusOnly,omitempty"`
 }
 
 // DefaultUpstream is the upstream of the requests that no Ingress matches.
 const DefaultUpstream = "upstream-default-backend"
 
-// Entry stands for all lines that have the same request.
+// Entry represents all log lines that have the same request.
 type Entry struct {
 	Request
-	Line  int `json:"line"` // the first of them
+	Line  int `json:"line"` // number of the first of these lines
 	Count int `json:"count"`
 }
 
-// Summary counts the lines of a log. Empty lines, and the messages of the programs, count only in Lines.
+// Summary counts the lines of a log. Empty lines and the proxies' own diagnostic messages count only in Lines.
 type Summary struct {
 	Lines      int     `json:"lines"`
 	Requests   int     `json:"requests"`
@@ -57,23 +57,23 @@ type Summary struct {
 	Faults     []Fault `json:"faults,omitempty"` // one for each reason
 }
 
-// Incomplete reports whether more than a tenth of the requests may have been lost in unreadable lines. A line in a
-// known format that has no valid request does not count: scanners cause many of those.
+// Incomplete reports whether more than a tenth of the requests may have been lost in unreadable lines. It ignores lines
+// in a known format that hold an invalid request, because scanners cause many of them.
 func (s *Summary) Incomplete() bool {
 	lost := 0
 	for _, f := range s.Faults {
-		if f.Reason != errRequest.Error() && f.Reason != errHost.Error() {
+		if f.Reason != errInvalidRequest.Error() && f.Reason != errInvalidHost.Error() {
 			lost += f.Count
 		}
 	}
 	return lost*10 > lost+s.Requests
 }
 
-// Fault is a reason for which lines cannot be read.
+// Fault groups the lines that are unreadable for the same reason.
 type Fault struct {
 	Reason string `json:"reason"`
 	Count  int    `json:"count"`
-	Lines  []int  `json:"lines"` // the first maxNamed
+	Lines  []int  `json:"lines"` // the first maxFaultLines line numbers
 }
 
 // Log is the content of an access log.
@@ -82,19 +82,19 @@ type Log struct {
 	Entries []Entry
 }
 
-// The limits of a log.
+// Size limits for reading a log.
 const (
-	MaxEntries = 2_000_000
-	maxBytes   = 1 << 30 // total size of the distinct requests
-	maxLine    = 64 << 10
-	maxNamed   = 20
+	MaxEntries    = 2_000_000
+	maxBytes      = 1 << 30 // total size of the distinct requests
+	maxLineBytes  = 64 << 10
+	maxFaultLines = 20
 )
 
-var errLong = errors.New("longer than 64 KiB")
+var errLineTooLong = errors.New("longer than 64 KiB")
 
 // Read reads a log, which may be compressed with gzip. It calls progress with the number of each line.
 func Read(from io.Reader, progress func(lines int)) (*Log, error) {
-	in, err := decoded(from)
+	in, err := newDecodingReader(from)
 	if err != nil {
 		return nil, err
 	}
@@ -106,8 +106,8 @@ func Read(from io.Reader, progress func(lines int)) (*Log, error) {
 		}
 		l.Lines++
 		switch {
-		case errors.Is(err, errLong):
-			l.fault(err)
+		case errors.Is(err, errLineTooLong):
+			l.recordFault(err)
 		case err != nil:
 			return nil, fmt.Errorf("line %d: %w", l.Lines, err)
 		case line != "":
@@ -121,8 +121,8 @@ func Read(from io.Reader, progress func(lines int)) (*Log, error) {
 	}
 }
 
-// decoded undoes gzip, and the UTF-16 in which PowerShell saves output.
-func decoded(from io.Reader) (*bufio.Reader, error) {
+// newDecodingReader returns a reader that decompresses gzip and decodes UTF-16, in which PowerShell saves output.
+func newDecodingReader(from io.Reader) (*bufio.Reader, error) {
 	in := bufio.NewReader(from)
 	from = in
 	if magic, _ := in.Peek(2); bytes.Equal(magic, []byte{0x1f, 0x8b}) {
@@ -131,10 +131,12 @@ func decoded(from io.Reader) (*bufio.Reader, error) {
 			return nil, err
 		}
 	}
-	return bufio.NewReaderSize(transform.NewReader(from, unicode.BOMOverride(encoding.Nop.NewDecoder())), maxLine), nil
+	from = transform.NewReader(from, unicode.BOMOverride(encoding.Nop.NewDecoder()))
+	return bufio.NewReaderSize(from, maxLineBytes), nil
 }
 
-// readLine returns the next line without the white space around it. It skips one that is too long.
+// readLine returns the next line without surrounding white space. If the line is too long, readLine skips it and
+// returns errLineTooLong.
 func readLine(in *bufio.Reader) (string, error) {
 	line, more, err := in.ReadLine()
 	if !more {
@@ -144,7 +146,7 @@ func readLine(in *bufio.Reader) (string, error) {
 		_, more, err = in.ReadLine()
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		err = errLong
+		err = errLineTooLong
 	}
 	return "", err
 }
@@ -152,17 +154,17 @@ func readLine(in *bufio.Reader) (string, error) {
 // collector builds a Log.
 type collector struct {
 	Log
-	seen  map[Request]int // index in Entries
+	seen  map[Request]int // index of each request in Entries
 	bytes int
 }
 
 func (l *collector) add(line string) {
 	r, err := parse(line)
-	if errors.Is(err, errOther) {
+	if errors.Is(err, errNotRequest) {
 		return
 	}
 	if err != nil {
-		l.fault(err)
+		l.recordFault(err)
 		return
 	}
 	l.Requests++
@@ -174,7 +176,7 @@ func (l *collector) add(line string) {
 	l.Entries[at].Count++
 }
 
-func (l *collector) fault(why error) {
+func (l *collector) recordFault(why error) {
 	l.Unreadable++
 	at := 0
 	for at < len(l.Faults) && l.Faults[at].Reason != why.Error() {
@@ -185,7 +187,7 @@ func (l *collector) fault(why error) {
 	}
 	f := &l.Faults[at]
 	f.Count++
-	if len(f.Lines) < maxNamed {
+	if len(f.Lines) < maxFaultLines {
 		f.Lines = append(f.Lines, l.Lines)
 	}
 }

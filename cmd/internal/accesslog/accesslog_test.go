@@ -55,19 +55,19 @@ func TestFormats(t *testing.T) {
 func TestUnreadableLinesAreCountedAndNamed(t *testing.T) {
 	got := read(t, strings.Join([]string{
 		ours, "", "junk", ours[:70], nginx[:140],
-		strings.Repeat("x", 3*maxLine), `{"authority":`, `{"level": "info"}`,
+		strings.Repeat("x", 3*maxLineBytes), `{"authority":`, `{"level": "info"}`,
 		strings.Replace(nginx, "POST /a HTTP/1.1", `\x16\x03\x01`, 1), strings.Replace(ours, "Shop", "<b>", 1),
 		ours + "\r" + ours, ours,
 	}, "\n"))
 	want := Summary{Lines: 12, Requests: 2, Unreadable: 9, Faults: []Fault{
-		{errFormat.Error(), 3, []int{3, 4, 5}}, {errLong.Error(), 1, []int{6}}, {errJSON.Error(), 1, []int{7}},
+		{errFormat.Error(), 3, []int{3, 4, 5}}, {errLineTooLong.Error(), 1, []int{6}}, {errJSON.Error(), 1, []int{7}},
 		{"JSON that lacks method, request_uri, status: add that to the format of the log", 1, []int{8}},
-		{errRequest.Error(), 1, []int{9}}, {errHost.Error(), 1, []int{10}},
-		{errSeveral.Error(), 1, []int{11}}}}
+		{errInvalidRequest.Error(), 1, []int{9}}, {errInvalidHost.Error(), 1, []int{10}},
+		{errCarriageReturn.Error(), 1, []int{11}}}}
 	if diff := cmp.Diff(want, got.Summary); diff != "" || len(got.Entries) != 1 || got.Entries[0].Count != 2 {
 		t.Errorf("%s%+v", diff, got.Entries)
 	}
-	if f := read(t, strings.Repeat("x\n", 100)).Faults[0]; f.Count != 100 || len(f.Lines) != maxNamed {
+	if f := read(t, strings.Repeat("x\n", 100)).Faults[0]; f.Count != 100 || len(f.Lines) != maxFaultLines {
 		t.Errorf("100 unreadable lines: %+v", f)
 	}
 }

@@ -9,24 +9,24 @@ import (
 	"strings"
 )
 
-// object is a line of JSON.
-type object map[string]any
+// jsonLine is a decoded line of a JSON log.
+type jsonLine map[string]any
 
-// text returns the value of the first of some fields that has one.
-func (o object) text(names ...string) string {
+// firstValue returns the value of the first named field that is not empty.
+func (o jsonLine) firstValue(names ...string) string {
 	for _, name := range names {
 		if number, ok := o[name].(float64); ok {
 			return strconv.Itoa(int(number))
 		}
-		if s, _ := o[name].(string); value(s) != "" {
+		if s, _ := o[name].(string); emptyIfDash(s) != "" {
 			return s
 		}
 	}
 	return ""
 }
 
-// has reports whether one of some fields exists, even without a value.
-func (o object) has(names ...string) bool {
+// hasAny reports whether any of the named fields exists, even with an empty value.
+func (o jsonLine) hasAny(names ...string) bool {
 	for _, name := range names {
 		if _, ok := o[name]; ok {
 			return true
@@ -35,81 +35,81 @@ func (o object) has(names ...string) bool {
 	return false
 }
 
-// bareValue matches a value without quotes between its key and what follows. A quote within a string has a backslash
-// before it, so a client cannot forge a key.
-var bareValue = regexp.MustCompile(`(\w"\s*:)\s*([-\d][-\d.,: ]*?|)\s*(,\s*"|})`)
+// unquotedValue matches an unquoted JSON value, along with the end of its key and the following delimiter. Quotes
+// within strings are escaped, so a client cannot forge a key.
+var unquotedValue = regexp.MustCompile(`(\w"\s*:)\s*([-\d][-\d.,: ]*?|)\s*(,\s*"|})`)
 
-// decodeObject also reads what nginx writes in place of JSON: a variable without quotes that is empty, a dash, or a
-// list after a retry, and the escape \xHH, which it uses unless log-format-escape-json is set.
-func decodeObject(line string) (o object, ok bool) {
+// decodeJSONLine decodes a line, and tolerates the invalid JSON that nginx writes. An unquoted nginx variable may be
+// empty, a dash, or a list after a retry. nginx also writes \xHH escapes unless log-format-escape-json is set.
+func decodeJSONLine(line string) (o jsonLine, ok bool) {
 	if json.Unmarshal([]byte(line), &o) == nil {
 		return o, true
 	}
-	line = bareValue.ReplaceAllString(line, `$1"$2"$3`)
+	line = unquotedValue.ReplaceAllString(line, `$1"$2"$3`)
 	if json.Unmarshal([]byte(line), &o) == nil {
 		return o, true
 	}
 	return o, json.Unmarshal([]byte(strings.ReplaceAll(line, `\x`, "%")), &o) == nil
 }
 
-// parseJSON reads the default fields of Fleetgate, fields that are named after the variables of nginx, or a line of any
-// format in Docker's wrapper.
+// parseJSON parses a JSON line. It accepts Fleetgate's default fields, fields named after nginx variables, and Docker's
+// JSON wrapper around a line of any format.
 func parseJSON(line string) (r Request, err error) {
-	o, ok := decodeObject(line)
+	o, ok := decodeJSONLine(line)
 	inner, wrapped := o["log"].(string)
 	switch {
 	case !ok:
 		return r, errJSON
 	case wrapped && strings.TrimSpace(inner) == "":
-		return r, errOther
+		return r, errNotRequest
 	case wrapped:
 		return parse(strings.TrimSpace(inner))
-	case o.has("level", "v") && o.has("msg", "message") && !o.has("status", "authority"):
-		return r, errOther
+	case o.hasAny("level", "v") && o.hasAny("msg", "message") && !o.hasAny("status", "authority"):
+		return r, errNotRequest
 	}
-	r = Request{Method: o.text("method", "request_method"), Target: o.target(),
-		Host: o.text("authority", "host", "vhost", "http_host"), Scheme: o.text("scheme"),
-		Client: o.text("downstream_remote_address", "remote_addr"), Route: routeOf(o.text("route_name"))}
-	if request := o.text("request"); request != "" {
-		r.setRequest(request)
+	r = Request{Method: o.firstValue("method", "request_method"), Target: o.target(),
+		Host: o.firstValue("authority", "host", "vhost", "http_host"), Scheme: o.firstValue("scheme"),
+		Client: o.firstValue("downstream_remote_address", "remote_addr"), Route: routeOf(o.firstValue("route_name"))}
+	if request := o.firstValue("request"); request != "" {
+		r.setRequestLine(request)
 	}
-	if o.has("authority") && !o.has("proxy_upstream_name") {
-		return r, r.complete()
+	if o.hasAny("authority") && !o.hasAny("proxy_upstream_name") {
+		return r, r.normalize()
 	}
-	if err := o.missing(); err != nil {
+	if err := o.checkRequiredFields(); err != nil {
 		return r, err
 	}
-	r.Nginx = o.nginx()
+	r.Nginx = o.nginxResult()
 	if r.Nginx.Status <= 0 {
 		return r, errors.New("no valid status")
 	}
-	return r, r.complete()
+	return r, r.normalize()
 }
 
-// target returns the path and the query. A format that has the query in a field of its own has nginx's $uri for a path,
-// which is decoded.
-func (o object) target() string {
+// target returns the path and the query. If the log format has a separate field for the query, the path is nginx's
+// $uri, which is decoded and must be escaped again.
+func (o jsonLine) target() string {
 	queries := []string{"request_query", "args", "query_string"}
-	if o.text("request_uri") != "" || !o.has(queries...) {
-		return o.text("request_uri", "path", "uri")
+	if o.firstValue("request_uri") != "" || !o.hasAny(queries...) {
+		return o.firstValue("request_uri", "path", "uri")
 	}
-	path := o.text("path", "uri")
+	path := o.firstValue("path", "uri")
 	if path == "" || strings.Contains(path, "?") {
 		return path
 	}
-	u := url.URL{Path: path, RawQuery: o.text(queries...)}
-	if plain, err := url.PathUnescape(path); err == nil { // It may have the escapes of decodeObject.
+	u := url.URL{Path: path, RawQuery: o.firstValue(queries...)}
+	if plain, err := url.PathUnescape(path); err == nil { // The path may contain escapes from decodeJSONLine.
 		u.Path, u.RawPath = plain, path
 	}
 	return u.RequestURI()
 }
 
-// missing returns an error that names the fields without which a line of nginx cannot be replayed, nil = it has them.
-func (o object) missing() error {
+// checkRequiredFields returns an error that names the missing fields if an nginx line cannot be replayed without them.
+func (o jsonLine) checkRequiredFields() error {
 	var names []string
 	for _, alike := range [][]string{{"method", "request_method", "request"},
 		{"request_uri", "path", "uri", "request"}, {"status"}} {
-		if !o.has(alike...) {
+		if !o.hasAny(alike...) {
 			names = append(names, alike[0])
 		}
 	}
@@ -119,11 +119,11 @@ func (o object) missing() error {
 	return errors.New("JSON that lacks " + strings.Join(names, ", ") + ": add that to the format of the log")
 }
 
-// nginx returns what a line of ingress-nginx says about the answer.
-func (o object) nginx() Nginx {
-	out := Nginx{Upstream: o.text("proxy_upstream_name"), Canary: o.text("proxy_alternative_upstream_name"),
-		StatusOnly: !o.has("proxy_upstream_name") || !o.has("upstream_addr", "upstream_status")}
-	out.Status, _ = strconv.Atoi(o.text("status"))
-	out.Forwarded = !out.StatusOnly && o.text("upstream_addr", "upstream_status") != ""
+// nginxResult returns the response details in a line from ingress-nginx.
+func (o jsonLine) nginxResult() Nginx {
+	out := Nginx{Upstream: o.firstValue("proxy_upstream_name"), Canary: o.firstValue("proxy_alternative_upstream_name"),
+		StatusOnly: !o.hasAny("proxy_upstream_name") || !o.hasAny("upstream_addr", "upstream_status")}
+	out.Status, _ = strconv.Atoi(o.firstValue("status"))
+	out.Forwarded = !out.StatusOnly && o.firstValue("upstream_addr", "upstream_status") != ""
 	return out
 }

@@ -6,24 +6,28 @@ import (
 	"strings"
 )
 
-// errOther means that a line is known to describe no request. The output of a pod always has some.
-var errOther = errors.New("no line of a request")
+// errNotRequest means that a line is recognized as something other than a request. A pod's output always has lines of
+// this kind.
+var errNotRequest = errors.New("no line of a request")
 
-// message matches such lines, up to their first quote. They may have the prefixes of kubectl and container runtimes.
-var message = regexp.MustCompile(`(^|\s)(` + strings.Join([]string{
-	`[IWEF]\d{4} \d\d:\d\d:\d\d\.`,                         // the controller of ingress-nginx
-	`-{20,}$|NGINX Ingress controller$`,                    // its banner
-	`(Release|Build|Repository|nginx version): +\S+$`,      // its version
+// programMessagePattern matches known non-request lines, up to their first quote. The lines may have a prefix from
+// kubectl or a container runtime.
+var programMessagePattern = regexp.MustCompile(`(^|\s)(` + strings.Join([]string{
+	`[IWEF]\d{4} \d\d:\d\d:\d\d\.`,                         // a message of the ingress-nginx controller
+	`-{20,}$|NGINX Ingress controller$`,                    // the controller's banner
+	`(Release|Build|Repository|nginx version): +\S+$`,      // the controller's version
 	`\d{4}/\d\d/\d\d \d\d:\d\d:\d\d \[[a-z]+\] `,           // the error log of nginx
-	`\[[^]]+\] \[[^]]+\] (TCP|UDP) \d`,                     // a stream of nginx
+	`\[[^]]+\] \[[^]]+\] (TCP|UDP) \d`,                     // an L4 connection in nginx
 	`\[\d{4}-\d\d-\d\d [\d:.]+\]\[\d+\]\[[a-z]+\]\[\w+\] `, // a message of Envoy
 }, "|") + `)`)
 
-// stream matches the line of a connection in Fleetgate's default format.
-var stream = regexp.MustCompile(`^[^"]*Z\] "[^" ]*" \S+ \S+ \d+ \d+ \d+ms -> \S+$`)
+// connectionLinePattern matches the log line of an L4 connection in Fleetgate's default format.
+var connectionLinePattern = regexp.MustCompile(`^[^"]*Z\] "[^" ]*" \S+ \S+ \d+ \d+ \d+ms -> \S+$`)
 
-// isMessage reports whether a line of text describes no request. What clients send stands behind a quote.
-func isMessage(line string) bool {
+// isNonRequestLine reports whether a text line is a program's message or an L4 connection. It looks for a message only
+// before the first quote, because the text after a quote may come from a client.
+func isNonRequestLine(line string) bool {
 	head, _, _ := strings.Cut(line, `"`)
-	return !strings.Contains(line, "\r") && (message.MatchString(head) || stream.MatchString(line))
+	return !strings.Contains(line, "\r") &&
+		(programMessagePattern.MatchString(head) || connectionLinePattern.MatchString(line))
 }

@@ -8,30 +8,30 @@ import (
 	"strings"
 )
 
-// The reasons for which a line is unreadable. They never quote it, since it may hold credentials.
+// These errors explain why a line is unreadable. They never quote the line, because it may hold credentials.
 var (
-	errFormat  = errors.New("not in a known format of access logs")
-	errRequest = errors.New("no valid method and path")
-	errHost    = errors.New("no valid host")
-	errJSON    = errors.New("malformed JSON")
-	errSeveral = errors.New("lines end with a carriage return alone: convert them to line feeds")
+	errFormat         = errors.New("not in a known format of access logs")
+	errInvalidRequest = errors.New("no valid method and path")
+	errInvalidHost    = errors.New("no valid host")
+	errJSON           = errors.New("malformed JSON")
+	errCarriageReturn = errors.New("lines end with a carriage return alone: convert them to line feeds")
 )
 
-// parse reads a line. It returns errOther for one that is known to describe no request.
+// parse parses a log line. It returns errNotRequest for a line that is recognized as something other than a request.
 func parse(line string) (Request, error) {
 	r, err := parseRequest(line)
-	if err != nil && isMessage(line) {
-		return r, errOther
+	if err != nil && isNonRequestLine(line) {
+		return r, errNotRequest
 	}
 	return r, err
 }
 
-// parseRequest reads the line of a request. It ignores what kubectl and container runtimes put before it.
+// parseRequest parses the log line of a request. It ignores any prefix from kubectl or a container runtime.
 func parseRequest(line string) (r Request, err error) {
 	quote := strings.IndexByte(line, '"')
 	switch {
 	case strings.Contains(line, "\r"):
-		return r, errSeveral
+		return r, errCarriageReturn
 	case quote < 0:
 		return r, errFormat
 	case strings.HasSuffix(strings.TrimSpace(line[:quote]), "{"):
@@ -39,7 +39,8 @@ func parseRequest(line string) (r Request, err error) {
 	}
 	head := strings.TrimSpace(line[:quote])
 	request, rest, _ := strings.Cut(line[quote+1:], `" `)
-	if strings.HasSuffix(head, "]") { // of the time, which Envoy's lines have before the client
+	// In nginx's format, [TIME] directly precedes the request. In Envoy's format, the client does.
+	if strings.HasSuffix(head, "]") {
 		r, err = parseNginx(head, rest)
 	} else {
 		r, err = parseEnvoy(head, rest)
@@ -47,11 +48,13 @@ func parseRequest(line string) (r Request, err error) {
 	if err != nil {
 		return r, err
 	}
-	r.setRequest(request)
-	return r, r.complete()
+	r.setRequestLine(request)
+	return r, r.normalize()
 }
 
-// parseEnvoy reads [TIME] CLIENT "REQUEST" STATUS FLAGS DURATION AUTHORITY -> UPSTREAM ROUTE around the request.
+// parseEnvoy parses the text before (head) and after (rest) the quoted request in a line of this format:
+//
+//	[TIME] CLIENT "REQUEST" STATUS FLAGS DURATION AUTHORITY -> UPSTREAM ROUTE
 func parseEnvoy(head, rest string) (Request, error) {
 	f := strings.Fields(rest)
 	if len(f) < 7 || f[4] != "->" {
@@ -60,7 +63,7 @@ func parseEnvoy(head, rest string) (Request, error) {
 	return Request{Client: head[strings.LastIndexByte(head, ' ')+1:], Host: f[3], Route: routeOf(f[6])}, nil
 }
 
-// routeOf returns the route that the name of an Envoy route begins with, "" = none.
+// routeOf extracts "Kind namespace/name" from the name of an Envoy route. It returns "" if the name has another form.
 func routeOf(name string) string {
 	if parts := strings.Split(name, "/"); len(parts) == 5 {
 		return parts[0] + " " + parts[1] + "/" + parts[2]
@@ -68,18 +71,21 @@ func routeOf(name string) string {
 	return ""
 }
 
-// parseNginx reads CLIENT - USER [TIME] "REQUEST" STATUS BYTES "REFERER" "AGENT" LENGTH TIME [UPSTREAM] [CANARY]
-// ADDRESS ... around the request. That is ingress-nginx's default, which has no host: a later field host=HOST adds it.
-// nginx escapes the quotes in values, so a client cannot forge fields.
+// parseNginx parses the text before (head) and after (rest) the quoted request in ingress-nginx's default format:
+//
+//	CLIENT - USER [TIME] "REQUEST" STATUS BYTES "REFERER" "AGENT" LENGTH TIME [UPSTREAM] [CANARY] ADDRESS ...
+//
+// That format has no host, but a trailing host=HOST field can supply it. nginx escapes quotes in values, so a client
+// cannot forge fields.
 func parseNginx(head, rest string) (r Request, err error) {
 	status, _, _ := strings.Cut(rest, " ")
 	parts := strings.SplitN(rest, `"`, 5)
 	f := strings.Fields(parts[len(parts)-1])
 	r.Nginx.Status, _ = strconv.Atoi(status)
-	if r.Nginx.Status <= 0 || len(parts) < 5 || len(f) < 9 || !bracketed(f[2]) || !bracketed(f[3]) {
+	if r.Nginx.Status <= 0 || len(parts) < 5 || len(f) < 9 || !isBracketed(f[2]) || !isBracketed(f[3]) {
 		return r, errFormat
 	}
-	r.Nginx.Upstream, r.Nginx.Canary = value(strings.Trim(f[2], "[]")), value(strings.Trim(f[3], "[]"))
+	r.Nginx.Upstream, r.Nginx.Canary = emptyIfDash(strings.Trim(f[2], "[]")), emptyIfDash(strings.Trim(f[3], "[]"))
 	r.Nginx.Forwarded = f[4] != "-"
 	for _, field := range f[9:] {
 		switch name, text, _ := strings.Cut(field, "="); name {
@@ -94,38 +100,38 @@ func parseNginx(head, rest string) (r Request, err error) {
 	return r, nil
 }
 
-func bracketed(s string) bool { return strings.HasPrefix(s, "[") && strings.HasSuffix(s, "]") }
+func isBracketed(s string) bool { return strings.HasPrefix(s, "[") && strings.HasSuffix(s, "]") }
 
-// value returns "" for the dash that stands for no value.
-func value(s string) string {
+// emptyIfDash returns "" for the dash that logs use for a missing value, and s otherwise.
+func emptyIfDash(s string) string {
 	if s == "-" {
 		return ""
 	}
 	return s
 }
 
-// setRequest reads a request line: METHOD TARGET PROTOCOL.
-func (r *Request) setRequest(line string) {
+// setRequestLine sets Method and Target from an HTTP request line: METHOD TARGET PROTOCOL.
+func (r *Request) setRequestLine(line string) {
 	r.Method, line, _ = strings.Cut(line, " ")
 	r.Target, _, _ = strings.Cut(line, " ")
 }
 
-// complete normalizes a request, and checks that it can be replayed.
-func (r *Request) complete() error {
+// normalize normalizes a request, and returns an error if it cannot be replayed.
+func (r *Request) normalize() error {
 	if r.Nginx.Status != 0 { // nginx writes quotes and bytes outside of ASCII as \xHH
 		r.Target = strings.ReplaceAll(r.Target, `\x`, "%")
 	}
 	u, err := url.ParseRequestURI(r.Target)
 	if err != nil || r.Method == "" || strings.Trim(r.Method, "ABCDEFGHIJKLMNOPQRSTUVWXYZ-_") != "" ||
 		r.Method == "-" || !strings.HasPrefix(u.RequestURI(), "/") {
-		return errRequest
+		return errInvalidRequest
 	}
 	if u.Host != "" {
 		r.Host, r.Target = u.Host, u.RequestURI()
 	}
-	r.Host = strings.ToLower(value(r.Host))
+	r.Host = strings.ToLower(emptyIfDash(r.Host))
 	if r.Host == "" && r.Nginx.Status == 0 || !IsHost(r.Host) {
-		return errHost
+		return errInvalidHost
 	}
 	if r.Scheme != "http" && r.Scheme != "https" {
 		r.Scheme = ""
@@ -136,7 +142,7 @@ func (r *Request) complete() error {
 	return nil
 }
 
-// IsHost reports whether a text in lower case has only the characters of a host and a port.
+// IsHost reports whether a lower-case string has only characters that are valid in a host and port.
 func IsHost(s string) bool {
 	return len(s) <= 260 && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]") == ""
 }

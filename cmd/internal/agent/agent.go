@@ -1,8 +1,9 @@
-// Package agent is the part of the program beside Envoy that Envoy asks about requests. It does what Envoy's own
-// filters cannot do, or only with credentials in their configuration, and it keeps state that a change of routes would
-// reset.
+// Package agent implements the authorization service that runs beside each Envoy. It performs the checks that Envoy's
+// own filters cannot perform, or could perform only with credentials in their configuration. It also keeps state that
+// Envoy would reset when routes change.
 //
-// Envoy reaches it over a Unix socket, as the cluster envoy.AgentCluster. Whatever the agent cannot decide, it denies.
+// Envoy reaches the agent over a Unix socket, as the cluster envoy.AgentCluster. The agent fails closed: it denies
+// every request that it cannot check.
 package agent
 
 import (
@@ -24,20 +25,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// Cluster is the name for xds.BootstrapConfig.AgentCluster.
+// Cluster is the name of the agent's Envoy cluster, for xds.BootstrapConfig.AgentCluster.
 const Cluster = envoy.AgentCluster
 
 // Config configures an Agent.
 type Config struct {
 	Dir string // the directory for the socket
 	Log *slog.Logger
-	// Admin is the socket of Envoy's admin interface. Without it, the agent tells replicas nothing about traffic.
+	// Admin is the socket of Envoy's admin interface. If it is empty, the agent reports no traffic to the replicas.
 	Admin string
 	// AbsentClaims counts the logins that lack a claim. It may be nil.
 	AbsentClaims *traffic.AbsentClaims
-	// Loopback lets identity providers have loopback addresses. It is for a single machine, which has no tenants.
+	// Loopback allows identity providers to have loopback addresses. It is meant for a single machine without tenants.
 	Loopback bool
-	Now      func() time.Time // the clock of sessions and of fetched keys; nil = time.Now
+	Now      func() time.Time // clock for sessions and fetched keys; nil means time.Now
 }
 
 // Agent serves one Envoy.
@@ -45,43 +46,44 @@ type Agent struct {
 	Socket      string // the path for xds.BootstrapConfig.Agent
 	Credentials Credentials
 
-	log      *slog.Logger
-	checkers map[string]checker // by envoy.Question.Check
-	pages    *http.ServeMux     // answers all requests but those of gRPC
-	server   *http.Server
-	tempDir  string          // holds Socket if Config.Dir cannot
-	recent   *traffic.Recent // nil without Config.Admin
-	shortcut *shortcut       // nil = this system cannot give Envoy one
+	log           *slog.Logger
+	checkers      map[string]checker // keyed by envoy.Question.Check
+	mux           *http.ServeMux     // serves all requests except gRPC
+	server        *http.Server
+	tempDir       string                 // holds Socket if a path in Config.Dir would be too long
+	recentTraffic *traffic.RecentCounter // nil without Config.Admin
+	fastPath      *luaFastPath           // nil if this system does not support the Lua fast path
 }
 
-// register lists what the agent serves.
-func (a *Agent) register() {
+// registerCheckers registers the checkers for passwords and API keys.
+func (a *Agent) registerCheckers() {
 	a.checkers = map[string]checker{
-		credential.CheckBasic:  newBasic().check,
+		credential.CheckBasic:  newBasicAuth().check,
 		credential.CheckAPIKey: checkAPIKey,
 	}
 }
 
 // Start returns an agent that serves until it is closed.
 func Start(c Config) (*Agent, error) {
-	a := &Agent{log: c.Log, pages: http.NewServeMux()}
-	a.register()
+	a := &Agent{log: c.Log, mux: http.NewServeMux()}
+	a.registerCheckers()
 	a.registerProviders(c)
-	a.checkers[envoy.CheckReport] = newReports(c).check
+	a.checkers[envoy.CheckReport] = newReportLogger(c).check
 	lis, err := a.listen(c.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("socket of the agent: %w", err)
 	}
-	if a.shortcut, err = openShortcut(filepath.Dir(a.Socket)); err != nil {
+	if a.fastPath, err = openLuaFastPath(filepath.Dir(a.Socket)); err != nil {
 		c.Log.Warn("passwords, API keys and rate limits will cost each request more", "err", err)
 	} else {
-		a.Credentials.tickets = tickets{a.shortcut.memory, map[uint16]holder{}}
+		a.Credentials.cache = authCache{a.fastPath.memory, map[uint16]authCacheEntry{}}
 	}
 	if c.Admin != "" {
-		a.recent = traffic.NewRecent(adminTransport(c.Admin), "http://envoy")
+		a.recentTraffic = traffic.NewRecentCounter(adminTransport(c.Admin), "http://envoy")
 	}
 	a.server = &http.Server{Handler: a.handler(), Protocols: &http.Protocols{}, ReadHeaderTimeout: 10 * time.Second,
-		// The server counts the handlers of abandoned requests too, and closes a connection with too many of them.
+		// The server's limit also counts the handlers of abandoned requests, and the server closes a connection that
+		// has too many of them. So set the limit very high.
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 1 << 30},
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn)}
 	a.server.Protocols.SetUnencryptedHTTP2(true)
@@ -91,8 +93,8 @@ func Start(c Config) (*Agent, error) {
 
 // Close stops the agent. Envoy then denies the requests that need it.
 func (a *Agent) Close() error {
-	a.Credentials.withTickets((*tickets).close)
-	return errors.Join(a.server.Close(), a.shortcut.close(), os.RemoveAll(a.tempDir))
+	a.Credentials.withAuthCache((*authCache).close)
+	return errors.Join(a.server.Close(), a.fastPath.close(), os.RemoveAll(a.tempDir))
 }
 
 // maxSocketPath is the length of the longest path of a Unix socket on macOS. Linux allows 107 bytes.
@@ -109,7 +111,7 @@ func (a *Agent) listen(dir string) (_ net.Listener, err error) {
 		}
 		a.Socket = filepath.Join(a.tempDir, name)
 	}
-	_ = os.Remove(a.Socket) // left by a killed process
+	_ = os.Remove(a.Socket) // A killed process may have left the socket behind.
 	lis, err := net.Listen("unix", a.Socket)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(a.tempDir))
@@ -122,12 +124,12 @@ func (a *Agent) listen(dir string) (_ net.Listener, err error) {
 
 func (a *Agent) handler() http.Handler {
 	services := grpc.NewServer()
-	authv3.RegisterAuthorizationServer(services, authorization{agent: a})
+	authv3.RegisterAuthorizationServer(services, authzServer{agent: a})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 			services.ServeHTTP(w, r)
 		} else {
-			a.pages.ServeHTTP(w, r)
+			a.mux.ServeHTTP(w, r)
 		}
 	})
 }

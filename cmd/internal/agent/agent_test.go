@@ -18,7 +18,7 @@ func TestAbandonedRequestsHoldUpNoOthers(t *testing.T) {
 	}
 	defer a.Close()
 	arrived := make(chan struct{})
-	a.pages.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) {
+	a.mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) {
 		arrived <- struct{}{}
 		<-t.Context().Done()
 	})

@@ -20,7 +20,7 @@ func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	if err := json.Unmarshal(r.settings, &settings); err != nil {
 		return nil, err
 	}
-	keys, err := parsed(r.secret, credential.ParseKeys)
+	keys, err := parseOnce(r.secret, credential.ParseKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -30,15 +30,16 @@ func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 			continue
 		}
 		if client := keys.Client(found[0]); client != "" && len(found) == 1 {
-			return r.admit(settings, client, removal), nil
+			return r.allowAs(settings, client, removal), nil
 		}
 		break
 	}
-	return deny(typev3.StatusCode_Unauthorized, header("www-authenticate", challenge(settings.From))), nil
+	return deny(typev3.StatusCode_Unauthorized, overwriteHeader("www-authenticate", authChallenge(settings.From))), nil
 }
 
-// challenge returns a value for WWW-Authenticate, which every answer 401 must have (RFC 9110, section 15.5.2).
-func challenge(from []credential.Source) string {
+// authChallenge returns a value for the WWW-Authenticate header, which every 401 response must have (RFC 9110, section
+// 15.5.2).
+func authChallenge(from []credential.Source) string {
 	for _, source := range from {
 		if source.Header == "authorization" {
 			return "Bearer"
@@ -47,7 +48,7 @@ func challenge(from []credential.Source) string {
 	return "APIKey"
 }
 
-// keysIn returns the keys in one place of a request, and the change that removes them.
+// keysIn returns the API keys in one header, cookie or query parameter, and the request mutation that removes them.
 func (r *request) keysIn(s credential.Source) (found []string, removal *authv3.OkHttpResponse) {
 	switch {
 	case s.Query != "":
@@ -65,19 +66,20 @@ func (r *request) keysIn(s credential.Source) (found []string, removal *authv3.O
 	return found, &authv3.OkHttpResponse{HeadersToRemove: []string{s.Header}}
 }
 
-// keysInQuery rewrites the path itself: Envoy's removal of a parameter would sort the others.
+// keysInQuery is keysIn for a query parameter. It rewrites the path itself, because Envoy would sort the remaining
+// parameters when removing one.
 func (r *request) keysInQuery(name string) (found []string, removal *authv3.OkHttpResponse) {
 	path, query, _ := strings.Cut(strings.Join(r.headers(":path"), ""), "?")
 	found, rest := cutPairs(query, "&", name)
 	for i, key := range found {
-		if plain, err := url.PathUnescape(key); err == nil { // keys have no spaces, so a + is a +
+		if plain, err := url.PathUnescape(key); err == nil { // Keys contain no spaces, so + is literal.
 			found[i] = plain
 		}
 	}
 	if rest != "" {
 		path += "?" + rest
 	}
-	return found, replacing(":path", path)
+	return found, replaceHeader(":path", path)
 }
 
 func (r *request) keysInCookie(name string) (found []string, removal *authv3.OkHttpResponse) {
@@ -89,10 +91,10 @@ func (r *request) keysInCookie(name string) (found []string, removal *authv3.OkH
 	if rest == "" {
 		return found, &authv3.OkHttpResponse{HeadersToRemove: []string{"cookie"}}
 	}
-	return found, replacing("cookie", rest)
+	return found, replaceHeader("cookie", rest)
 }
 
-// cutPairs returns the values of one name in a list of NAME=VALUE, and the list without them.
+// cutPairs returns the values for the given name in a list of NAME=VALUE pairs, and the list without those pairs.
 func cutPairs(list, separator, name string) (values []string, rest string) {
 	var others []string
 	for pair := range strings.SplitSeq(list, separator) {
@@ -105,9 +107,9 @@ func cutPairs(list, separator, name string) (values []string, rest string) {
 	return values, strings.Join(others, separator)
 }
 
-// replacing returns the change that sets a header to text of the client. A response can hold only UTF-8, so other bytes
-// are percent-encoded.
-func replacing(name, value string) *authv3.OkHttpResponse {
+// replaceHeader returns a request mutation that sets a header to a value from the client. A gRPC response can hold only
+// UTF-8, so if the value is not valid UTF-8, its non-ASCII bytes are percent-encoded.
+func replaceHeader(name, value string) *authv3.OkHttpResponse {
 	if strings.ToValidUTF8(value, "") != value {
 		var escaped strings.Builder
 		for i := range len(value) {
@@ -119,5 +121,5 @@ func replacing(name, value string) *authv3.OkHttpResponse {
 		}
 		value = escaped.String()
 	}
-	return &authv3.OkHttpResponse{Headers: []*corev3.HeaderValueOption{header(name, value)}}
+	return &authv3.OkHttpResponse{Headers: []*corev3.HeaderValueOption{overwriteHeader(name, value)}}
 }

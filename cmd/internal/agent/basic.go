@@ -22,33 +22,34 @@ import (
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
 
-// hashWithin is how long a password waits for its turn.
-const hashWithin = 5 * time.Second
+// hashWaitTimeout is how long a password may wait in the scheduler before it is hashed.
+const hashWaitTimeout = 5 * time.Second
 
-// basic checks users and passwords.
-type basic struct {
-	key     []byte // keys the digests of verified passwords, and never leaves this process
-	turns   *turns
-	flights singleflight.Group // a browser sends many requests at once
-	matches func(credential.Hash, string) bool
+// basicAuth checks HTTP Basic authentication.
+type basicAuth struct {
+	hmacKey   []byte // HMAC key for the digests of verified passwords; never leaves this process
+	scheduler *hashScheduler
+	flights   singleflight.Group // merges identical checks, since a browser sends many requests at once
+	matches   func(credential.Hash, string) bool
 }
 
-// newBasic leaves half of the cores to Envoy.
-func newBasic() *basic {
-	return &basic{key: []byte(rand.Text()), turns: newTurns(max(1, runtime.GOMAXPROCS(0)/2)),
+// newBasicAuth returns a basicAuth that hashes on at most half of the cores, leaving the rest to Envoy.
+func newBasicAuth() *basicAuth {
+	return &basicAuth{hmacKey: []byte(rand.Text()), scheduler: newHashScheduler(max(1, runtime.GOMAXPROCS(0)/2)),
 		matches: credential.Hash.Matches}
 }
 
-// passwords is one version of an htpasswd file.
-type passwords struct {
+// passwordFile is one parsed version of an htpasswd file.
+type passwordFile struct {
 	users credential.Users
-	decoy credential.Hash // hashed for unknown users, so that they take as long as known ones
-	// verified has the digest of the right password by the text of a hash, if a request has had it.
+	decoy credential.Hash // checked for unknown users, so that they take as long as known users
+	// verified maps the text of a password hash to the digest of its correct password, once a request has supplied that
+	// password.
 	verified *sync.Map
 }
 
-func parsePasswords(s *secret) (*passwords, error) {
-	return parsed(s, func(file []byte) (*passwords, error) {
+func parsePasswords(s *secret) (*passwordFile, error) {
+	return parseOnce(s, func(file []byte) (*passwordFile, error) {
 		users, err := credential.ParseUsers(file)
 		if err != nil {
 			return nil, err
@@ -62,11 +63,11 @@ func parsePasswords(s *secret) (*passwords, error) {
 				s.verified.Delete(hash)
 			}
 		}
-		return &passwords{users, users[slices.Min(slices.Collect(maps.Keys(users)))], s.verified}, nil
+		return &passwordFile{users, users[slices.Min(slices.Collect(maps.Keys(users)))], s.verified}, nil
 	})
 }
 
-func (b *basic) check(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+func (b *basicAuth) check(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	var settings credential.Settings
 	if err := json.Unmarshal(r.settings, &settings); err != nil {
 		return nil, err
@@ -82,13 +83,13 @@ func (b *basic) check(_ context.Context, r *request) (*authv3.CheckResponse, err
 	}
 	if !ok {
 		return deny(typev3.StatusCode_Unauthorized,
-			header("www-authenticate", `Basic realm="`+settings.Realm+`", charset="UTF-8"`)), nil
+			overwriteHeader("www-authenticate", `Basic realm="`+settings.Realm+`", charset="UTF-8"`)), nil
 	}
-	return r.admit(settings, user, &authv3.OkHttpResponse{HeadersToRemove: []string{"authorization"}}), nil
+	return r.allowAs(settings, user, &authv3.OkHttpResponse{HeadersToRemove: []string{"authorization"}}), nil
 }
 
-// verify reports whether a user has a password. It hashes the right password only once.
-func (b *basic) verify(s *secret, user, password string) (bool, error) {
+// verify reports whether password is correct for user. It caches a correct password, so that it is hashed only once.
+func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
 	file, err := parsePasswords(s)
 	if err != nil {
 		return false, err
@@ -97,17 +98,18 @@ func (b *basic) verify(s *secret, user, password string) (bool, error) {
 	if !known {
 		hash = file.decoy
 	}
-	mac := hmac.New(sha256.New, b.key)
+	mac := hmac.New(sha256.New, b.hmacKey)
 	mac.Write([]byte(hash.Text + ":" + password))
 	digest := mac.Sum(nil)
 	if right, ok := file.verified.Load(hash.Text); ok && hmac.Equal(right.([]byte), digest) && known {
 		return true, nil
 	}
 	right, err, _ := b.flights.Do(s.name+":"+user+":"+string(digest), func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), hashWithin) // other requests share the result
+		// Do not use the request's context, because other requests share the result.
+		ctx, cancel := context.WithTimeout(context.Background(), hashWaitTimeout)
 		defer cancel()
 		right := false
-		err := b.turns.run(ctx, s, func() { right = b.matches(hash, password) })
+		err := b.scheduler.run(ctx, s, func() { right = b.matches(hash, password) })
 		if right && known {
 			file.verified.Store(hash.Text, digest)
 		}
@@ -116,17 +118,18 @@ func (b *basic) verify(s *secret, user, password string) (bool, error) {
 	return right == true && known, err
 }
 
-// admit allows the request of a user or client. removal strips the credentials from the request.
-func (r *request) admit(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
+// allowAs allows a request that has authenticated as the named user or client. removal strips the credentials from the
+// request.
+func (r *request) allowAs(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
 	if s.Forward {
 		changes = &authv3.OkHttpResponse{}
 	}
-	if r.grant != nil { // Its credentials are in a header.
-		r.grant(strings.Join(changes.HeadersToRemove, ""), name)
+	if r.cacheResult != nil { // Only credentials in a header can be cached.
+		r.cacheResult(strings.Join(changes.HeadersToRemove, ""), name)
 	}
 	if s.Header != "" {
-		changes.Headers = append(changes.Headers, header(s.Header, name))
+		changes.Headers = append(changes.Headers, overwriteHeader(s.Header, name))
 	}
 	out := allow(changes)
 	out.DynamicMetadata = &structpb.Struct{Fields: map[string]*structpb.Value{s.Policy: structpb.NewStringValue(name)}}

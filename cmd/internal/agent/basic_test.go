@@ -26,7 +26,7 @@ func TestRightPasswordIsHashedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c Credentials
 		var hashed atomic.Int32
-		b, s := newBasic(), setSecret(&c, "c/ns/a", aliceLine)
+		b, s := newBasicAuth(), setSecret(&c, "c/ns/a", aliceLine)
 		b.matches = func(h credential.Hash, password string) bool {
 			hashed.Add(1)
 			time.Sleep(time.Millisecond)
@@ -38,7 +38,7 @@ func TestRightPasswordIsHashedOnce(t *testing.T) {
 			}
 		}
 		var all sync.WaitGroup
-		for range 10 * maxQueued {
+		for range 10 * maxQueuedPasswords {
 			all.Go(func() { check("alice", "wonderland", true, 1) })
 		}
 		all.Wait()
@@ -58,8 +58,8 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 		var order []string
 		var refused atomic.Int32
 		var all sync.WaitGroup
-		b, begin := newBasic(), make(chan struct{})
-		b.turns = newTurns(1)
+		b, begin := newBasicAuth(), make(chan struct{})
+		b.scheduler = newHashScheduler(1)
 		b.matches = func(_ credential.Hash, password string) bool {
 			<-begin
 			order = append(order, password)
@@ -68,7 +68,7 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 		const policies, surplus = 5, 7
 		for p := range policies {
 			s := setSecret(&c, fmt.Sprint("c/flooded/", p), aliceLine)
-			for i := range 1 + maxQueued + surplus {
+			for i := range 1 + maxQueuedPasswords + surplus {
 				all.Go(func() {
 					if _, err := b.verify(s, "alice", fmt.Sprint(i)); errors.Is(err, errBusy) {
 						refused.Add(1)
@@ -82,8 +82,8 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 		close(begin)
 		all.Wait()
 		if at := slices.Index(order, "quiet"); at != 1 || refused.Load() != policies*surplus ||
-			len(b.turns.queues) > 0 {
-			t.Errorf("it was hash %d; %d were refused, and %d queues are left", at, refused.Load(), len(b.turns.queues))
+			len(b.scheduler.queues) > 0 {
+			t.Errorf("it was hash %d; %d were refused, and %d queues are left", at, refused.Load(), len(b.scheduler.queues))
 		}
 	})
 }
@@ -100,15 +100,15 @@ func TestRequestsOutlastTheSkewOfStreams(t *testing.T) {
 			}
 		}
 		has(false)
-		time.AfterFunc(skew/4, func() { c.Set("other", "1", nil); c.Delete("other") })
-		time.AfterFunc(skew/2, func() { c.Set("a", "1", nil) })
+		time.AfterFunc(maxStreamSkew/4, func() { c.Set("other", "1", nil); c.Delete("other") })
+		time.AfterFunc(maxStreamSkew/2, func() { c.Set("a", "1", nil) })
 		has(true)
 		c.Delete("a")
 		if got := c.versions(); len(got) != 1 || got["a"] != "deleted" {
 			t.Errorf("a replica is told %v", got)
 		}
 		has(true)
-		time.Sleep(2 * skew)
+		time.Sleep(2 * maxStreamSkew)
 		has(false)
 	})
 }

@@ -19,21 +19,22 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// checker decides about a request. After an error, Envoy answers 503.
+// checker performs one kind of auth check on a request. If it returns an error, Envoy responds with 503.
 type checker func(context.Context, *request) (*authv3.CheckResponse, error)
 
-// request is a client's request, and what Envoy asks about it.
+// request holds a client's request and the parameters of its auth check.
 type request struct {
 	*authv3.AttributeContext_HttpRequest
 	settings []byte           // JSON
-	secret   *secret          // nil = the question names no credentials
-	metadata *corev3.Metadata // the namespaces of dynamic metadata that the filter sends
+	secret   *secret          // nil if the auth check names no credentials
+	metadata *corev3.Metadata // the dynamic metadata that the ext_authz filter sends
 	client   string           // the client's address
-	// grant lets Envoy repeat that the credentials admit a user, and which header it then removes. It may be nil.
-	grant func(removed, name string)
+	// cacheResult lets Envoy's Lua fast path reuse a successful result. removed is the header that Envoy must remove,
+	// and name is the authenticated user or client. cacheResult may be nil.
+	cacheResult func(removed, name string)
 }
 
-// headers returns the values of a header. The name is in lower case.
+// headers returns the values of a header. The name must be in lower case.
 func (r *request) headers(name string) (values []string) {
 	for _, h := range r.GetHeaderMap().GetHeaders() {
 		if h.GetKey() == name {
@@ -43,16 +44,16 @@ func (r *request) headers(name string) (values []string) {
 	return values
 }
 
-// authorization is the service that Envoy's filter ext_authz calls.
-type authorization struct {
+// authzServer implements the gRPC service that Envoy's ext_authz filter calls.
+type authzServer struct {
 	authv3.UnimplementedAuthorizationServer
 	agent *Agent
 }
 
-// Check answers the question that the call's metadata holds.
-func (s authorization) Check(ctx context.Context, in *authv3.CheckRequest) (out *authv3.CheckResponse, err error) {
+// Check performs the auth check that the call's gRPC metadata describes.
+func (s authzServer) Check(ctx context.Context, in *authv3.CheckRequest) (out *authv3.CheckResponse, err error) {
 	defer func() {
-		if p := recover(); p != nil { // the end of this process would also end Envoy
+		if p := recover(); p != nil { // A crash of this process would also stop Envoy.
 			s.agent.log.Error("panic while checking a request: report this as a bug", "panic", p)
 			out, err = nil, status.Error(codes.Internal, "the check failed")
 		}
@@ -82,29 +83,29 @@ func (a *Agent) check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Che
 		}
 		results := r.metadata.GetFilterMetadata()[resource.ShortcutNamespace].GetFields()
 		if ticket := results[q.Shortcut].GetStringValue(); ticket != "" {
-			r.grant = func(removed, name string) {
-				a.Credentials.withTickets(func(t *tickets) { t.grant(r.secret, ticket, removed, name) })
+			r.cacheResult = func(removed, name string) {
+				a.Credentials.withAuthCache(func(t *authCache) { t.add(r.secret, ticket, removed, name) })
 			}
 		}
 	}
 	return check(ctx, r)
 }
 
-// allow lets a request pass, with changes.
+// allow returns a response that lets the request pass, with the given changes.
 func allow(changes *authv3.OkHttpResponse) *authv3.CheckResponse {
 	return &authv3.CheckResponse{Status: &rpcstatus.Status{},
 		HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: changes}}
 }
 
-// deny makes Envoy answer a request.
+// deny returns a response that makes Envoy reject the request with the given status and headers.
 func deny(code typev3.StatusCode, headers ...*corev3.HeaderValueOption) *authv3.CheckResponse {
 	return &authv3.CheckResponse{Status: &rpcstatus.Status{Code: int32(codes.PermissionDenied)},
 		HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: &authv3.DeniedHttpResponse{
 			Status: &typev3.HttpStatus{Code: code}, Headers: headers, Body: http.StatusText(int(code)) + "\n"}}}
 }
 
-// header replaces all values of a header.
-func header(name, value string) *corev3.HeaderValueOption {
+// overwriteHeader returns a header mutation that replaces all values of a header.
+func overwriteHeader(name, value string) *corev3.HeaderValueOption {
 	return &corev3.HeaderValueOption{Header: &corev3.HeaderValue{Key: name, Value: value},
 		AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD}
 }

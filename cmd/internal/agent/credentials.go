@@ -9,45 +9,45 @@ import (
 	"time"
 )
 
-// The agent and Envoy get the parts of a change over different streams. A replica waits only briefly for the agent,
-// and earlier releases not at all, so either may be first.
+// The agent and Envoy receive their parts of a change over separate xDS streams, and either may receive its part first.
+// A replica waits only briefly for the agent, and replicas of earlier releases do not wait at all.
 const (
-	// skew is how long a request waits for credentials that Envoy already knows of, and how long deleted ones are left
-	// for the routes that Envoy has yet to replace.
-	skew = 5 * time.Second
-	// maxAwaiting bounds the memory of the requests that wait.
-	maxAwaiting = 1024
+	// maxStreamSkew is how long a request waits for credentials that Envoy already refers to. It is also how long
+	// deleted credentials are kept for routes that Envoy has not replaced yet.
+	maxStreamSkew = 5 * time.Second
+	// maxWaitingRequests limits the number of requests that wait for credentials, to bound their memory.
+	maxWaitingRequests = 1024
 )
 
-// Credentials holds the secrets of AccessPolicies by their names in SDS. The zero value is empty.
+// Credentials holds the secrets of AccessPolicies, keyed by their SDS names. The zero value is empty.
 type Credentials struct {
-	mu      sync.Mutex
-	secrets map[string]*secret
-	added   chan struct{} // closed when a secret is set; nil = no request waits
-	deleted string        // the name that was deleted last
-	tickets tickets
+	mu          sync.Mutex
+	secrets     map[string]*secret
+	added       chan struct{} // closed when a secret is set; nil if no request is waiting
+	lastDeleted string        // name of the most recently deleted secret
+	cache       authCache
 
-	awaiting atomic.Int32
-	missed   chan struct{} // see misses; guarded by mu
+	waitingRequests atomic.Int32
+	missSignal      chan struct{} // see misses; guarded by mu
 }
 
-// misses returns a channel that has a value after a request has begun to wait for credentials.
+// misses returns a channel that is signalled when a request starts to wait for missing credentials.
 func (c *Credentials) misses() chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.missed == nil {
-		c.missed = make(chan struct{}, 1)
+	if c.missSignal == nil {
+		c.missSignal = make(chan struct{}, 1)
 	}
-	return c.missed
+	return c.missSignal
 }
 
-// secret is one version of some credentials.
+// secret is one version of a set of credentials.
 type secret struct {
 	name, version string
 	data          []byte
 	deleted       bool      // guarded by Credentials.mu
-	verified      *sync.Map // see passwords.verified; all versions share it
-	// These are guarded by Credentials.mu too: see tickets.
+	verified      *sync.Map // see passwordFile.verified; shared by all versions
+	// slots and revoked belong to authCache. Credentials.mu guards them too.
 	slots   map[uint16]struct{}
 	revoked bool
 
@@ -69,7 +69,7 @@ func (c *Credentials) Set(name, version string, data []byte) {
 	next := &secret{name: name, version: version, data: data, verified: &sync.Map{}}
 	if old := c.secrets[name]; old != nil {
 		next.verified = old.verified
-		c.tickets.revoke(old)
+		c.cache.revoke(old)
 	}
 	c.secrets[name] = next
 	if c.added != nil {
@@ -78,7 +78,7 @@ func (c *Credentials) Set(name, version string, data []byte) {
 	}
 }
 
-// Delete removes a secret after skew.
+// Delete removes a secret after a delay of maxStreamSkew.
 func (c *Credentials) Delete(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,26 +86,26 @@ func (c *Credentials) Delete(name string) {
 	if s == nil {
 		return
 	}
-	s.deleted, c.deleted = true, name
-	time.AfterFunc(skew, func() {
+	s.deleted, c.lastDeleted = true, name
+	time.AfterFunc(maxStreamSkew, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.secrets[name] == s {
 			delete(c.secrets, name)
-			c.tickets.revoke(s)
+			c.cache.revoke(s)
 		}
 	})
 }
 
-// withTickets calls a function that uses the tickets.
-func (c *Credentials) withTickets(use func(*tickets)) {
+// withAuthCache calls use with the authentication cache, while holding the lock.
+func (c *Credentials) withAuthCache(use func(*authCache)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	use(&c.tickets)
+	use(&c.cache)
 }
 
-// versions returns what to tell a replica after a reconnect. A replica makes sure that it is not behind only for a
-// client that holds something, so an agent whose secrets were all deleted names one of them.
+// versions returns the secret versions to report to a replica after a reconnect. A replica checks that it is not behind
+// only if the client already holds a resource. So if all secrets were deleted, versions reports the last deleted name.
 func (c *Credentials) versions() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,13 +115,13 @@ func (c *Credentials) versions() map[string]string {
 			out[name] = s.version
 		}
 	}
-	if len(out) == 0 && c.deleted != "" {
-		out[c.deleted] = "deleted"
+	if len(out) == 0 && c.lastDeleted != "" {
+		out[c.lastDeleted] = "deleted"
 	}
 	return out
 }
 
-// await returns a secret for a request.
+// await returns the named secret, waiting up to maxStreamSkew for it to arrive.
 func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 	s, added := c.lookup(name)
 	if s != nil {
@@ -131,10 +131,10 @@ func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 	case c.misses() <- struct{}{}:
 	default:
 	}
-	ctx, cancel := context.WithTimeout(ctx, skew)
+	ctx, cancel := context.WithTimeout(ctx, maxStreamSkew)
 	defer cancel()
-	defer c.awaiting.Add(-1)
-	for room := c.awaiting.Add(1) <= maxAwaiting; room && ctx.Err() == nil; {
+	defer c.waitingRequests.Add(-1)
+	for room := c.waitingRequests.Add(1) <= maxWaitingRequests; room && ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
 		case <-added:
@@ -147,7 +147,8 @@ func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 	return nil, fmt.Errorf("no replica has sent the credentials %s", name)
 }
 
-// lookup returns a secret, or else a channel that is closed when it may have arrived.
+// lookup returns the named secret. If the secret is missing, lookup returns a channel that is closed when the next
+// secret is set.
 func (c *Credentials) lookup(name string) (*secret, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,9 +161,9 @@ func (c *Credentials) lookup(name string) (*secret, <-chan struct{}) {
 	return nil, c.added
 }
 
-// parsed returns what parse makes of a secret. It is called once for each version, so the result may hold state that
-// must end with the version.
-func parsed[T any](s *secret, parse func([]byte) (T, error)) (T, error) {
+// parseOnce returns the parsed form of a secret. It calls parse only once per version, so the result may hold state
+// that must not outlive the version.
+func parseOnce[T any](s *secret, parse func([]byte) (T, error)) (T, error) {
 	s.once.Do(func() { s.parsed, s.err = parse(s.data) })
 	out, ok := s.parsed.(T)
 	if !ok {

@@ -11,58 +11,59 @@ import (
 )
 
 const (
-	// refetchDelay is the time between a failed fetch and the next.
+	// refetchDelay is the delay before a failed fetch is retried.
 	refetchDelay = 5 * time.Second
-	// refetchPatience is how long a request that could do without a fetch waits for it.
-	refetchPatience = time.Second
+	// maxRefreshWait is how long a request waits for a fetch when the cached value is still usable.
+	maxRefreshWait = time.Second
 )
 
-// errWithdrawn is wrapped by the error of a fetch which shows that the earlier value is no longer valid.
+// errWithdrawn is wrapped by a fetch error that invalidates the cached value.
 var errWithdrawn = errors.New("withdrawn")
 
-var errLate = errors.New("the provider does not answer in time")
+var errProviderTimeout = errors.New("the provider does not answer in time")
 
-// source says how to get a value from a provider.
-type source[T any] struct {
-	fresh time.Duration // age at which the value is fetched again
-	stale time.Duration // age up to which the value is used while fetching fails
-	now   func() time.Time
-	fetch func(context.Context) (T, error)
+// fetchSource describes how to fetch a value from an identity provider, and how long to cache it.
+type fetchSource[T any] struct {
+	refreshAfter time.Duration // age at which the value is fetched again
+	maxAge       time.Duration // age up to which the value is used while fetching fails
+	now          func() time.Time
+	fetch        func(context.Context) (T, error)
 }
 
-// fetched is the latest value of a source. All requests share one fetch, which outlives them. The zero value is empty.
-type fetched[T any] struct {
-	mu      sync.Mutex
-	value   T
-	got     time.Time // when value was fetched; zero = there is none
-	err     error     // error of the last fetch
-	tried   time.Time // when the last fetch ended
-	running chan struct{}
+// cachedValue holds the latest value of a fetchSource. Concurrent requests share one fetch, which continues even if
+// they are canceled. The zero value is empty.
+type cachedValue[T any] struct {
+	mu          sync.Mutex
+	value       T
+	fetchedAt   time.Time // when value was fetched; zero if there is no value
+	err         error     // error of the last fetch
+	lastAttempt time.Time // when the last fetch ended
+	fetchDone   chan struct{}
 }
 
 // last returns the value that was fetched last, however old it is, or the zero value.
-func (f *fetched[T]) last() T {
+func (f *cachedValue[T]) last() T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.value
 }
 
-// get returns the value, and fetches it if it is not fresh.
-func (f *fetched[T]) get(ctx context.Context, s source[T]) (value T, err error) {
+// get returns the value, and fetches it again if it is older than s.refreshAfter.
+func (f *cachedValue[T]) get(ctx context.Context, s fetchSource[T]) (value T, err error) {
 	f.mu.Lock()
 	now := s.now()
-	due := now.Sub(f.got) >= s.fresh && (f.err == nil || now.Sub(f.tried) >= refetchDelay)
-	if due && f.running == nil {
-		f.running = make(chan struct{})
-		go f.run(s)
+	due := now.Sub(f.fetchedAt) >= s.refreshAfter && (f.err == nil || now.Sub(f.lastAttempt) >= refetchDelay)
+	if due && f.fetchDone == nil {
+		f.fetchDone = make(chan struct{})
+		go f.refresh(s)
 	}
-	running, usable, failing := f.running, now.Sub(f.got) < s.stale, f.err != nil
+	running, usable, failing := f.fetchDone, now.Sub(f.fetchedAt) < s.maxAge, f.err != nil
 	f.mu.Unlock()
 
 	if running != nil && (!usable || !failing) {
 		var impatient <-chan time.Time
 		if usable {
-			impatient = time.After(refetchPatience)
+			impatient = time.After(maxRefreshWait)
 		}
 		select {
 		case <-running:
@@ -72,38 +73,39 @@ func (f *fetched[T]) get(ctx context.Context, s source[T]) (value T, err error) 
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if now.Sub(f.got) < s.stale {
+	if now.Sub(f.fetchedAt) < s.maxAge {
 		return f.value, nil
 	}
 	if f.err != nil {
 		return value, f.err
 	}
-	return value, errLate
+	return value, errProviderTimeout
 }
 
 // set stores a value that the caller has fetched itself.
-func (f *fetched[T]) set(value T, now time.Time) {
+func (f *cachedValue[T]) set(value T, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.value, f.got, f.err = value, now, nil
+	f.value, f.fetchedAt, f.err = value, now, nil
 }
 
-func (f *fetched[T]) run(s source[T]) {
+func (f *cachedValue[T]) refresh(s fetchSource[T]) {
 	value, err := fetchSafely(s.fetch)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.tried, f.err = s.now(), err
+	f.lastAttempt, f.err = s.now(), err
 	switch {
 	case err == nil:
-		f.value, f.got = value, f.tried
+		f.value, f.fetchedAt = value, f.lastAttempt
 	case errors.Is(err, errWithdrawn):
-		f.got = time.Time{}
+		f.fetchedAt = time.Time{}
 	}
-	close(f.running)
-	f.running = nil
+	close(f.fetchDone)
+	f.fetchDone = nil
 }
 
-// fetchSafely turns a panic over a provider's answer into an error. The end of this process would also end Envoy.
+// fetchSafely calls fetch, and turns a panic caused by a provider's response into an error. A crash of this process
+// would also stop Envoy.
 func fetchSafely[T any](fetch func(context.Context) (T, error)) (value T, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -115,24 +117,24 @@ func fetchSafely[T any](fetch func(context.Context) (T, error)) (value T, err er
 	return fetch(ctx)
 }
 
-// fetchedByKey holds the values of the sources that were used last.
-type fetchedByKey[T any] struct {
+// fetchCache is an LRU cache of fetched values.
+type fetchCache[T any] struct {
 	mu      sync.Mutex
 	entries *lru.Cache
 }
 
-func newFetchedByKey[T any](size int) *fetchedByKey[T] {
-	return &fetchedByKey[T]{entries: lru.New(size)}
+func newFetchCache[T any](size int) *fetchCache[T] {
+	return &fetchCache[T]{entries: lru.New(size)}
 }
 
-// of returns the entry for a comparable key.
-func (c *fetchedByKey[T]) of(key any) *fetched[T] {
+// entry returns the entry for a key, and creates it if needed. The key must be comparable.
+func (c *fetchCache[T]) entry(key any) *cachedValue[T] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	entry, ok := c.entries.Get(key)
 	if !ok {
-		entry = &fetched[T]{}
+		entry = &cachedValue[T]{}
 		c.entries.Add(key, entry)
 	}
-	return entry.(*fetched[T])
+	return entry.(*cachedValue[T])
 }

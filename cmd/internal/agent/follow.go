@@ -25,35 +25,37 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Follow keeps the credentials current until ctx ends. It reaches the replicas as an Envoy with this bootstrap does.
-// Only the replica that serves that Envoy accepts the agent (see xds/agent.go), so it searches for that one.
+// Follow keeps the credentials up to date until ctx ends. It connects to the replicas in the same way as an Envoy with
+// the bootstrap c. Only the replica that serves that Envoy accepts the agent (see xds/agent.go), so Follow searches for
+// that replica.
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 	var pauses backoff
-	names := resolver{lookup: net.DefaultResolver.LookupHost, known: map[string][]string{}}
+	names := resolver{lookup: net.DefaultResolver.LookupHost, lastIPs: map[string][]string{}}
 	for last := ""; ctx.Err() == nil; {
 		var lasted time.Duration
 		addresses := names.resolve(ctx, c.XDSAddresses, last)
-		l, err := search(addresses, func(to string) candidate { return connect(ctx, c, to) })
+		l, err := findReplica(addresses, func(to string) candidateConn { return connect(ctx, c, to) })
 		if l != nil {
 			began := time.Now()
 			err = a.receive(l)
 			last, lasted = l.address, time.Since(began)
 		}
-		pause, report := pauses.after(status.Code(err), lasted)
+		pause, report := pauses.nextPause(status.Code(err), lasted)
 		if report && ctx.Err() == nil {
 			a.log.Warn("the agent gets no credentials, and keeps those that it has", "err", err)
 		}
-		a.rest(ctx, pause)
+		a.waitBeforeSearch(ctx, pause)
 	}
 }
 
-// rest waits between two searches. A request that waits for credentials cuts that short.
-func (a *Agent) rest(ctx context.Context, pause time.Duration) {
+// waitBeforeSearch pauses between two searches for the replica. The pause ends early if a request is waiting for
+// credentials.
+func (a *Agent) waitBeforeSearch(ctx context.Context, pause time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, pause)
 	defer cancel()
 	select {
 	case <-ctx.Done():
-	case <-time.After(missGap):
+	case <-time.After(minMissInterval):
 	}
 	select {
 	case <-ctx.Done():
@@ -63,13 +65,13 @@ func (a *Agent) rest(ctx context.Context, pause time.Duration) {
 
 // backoff chooses the pauses between the attempts to connect.
 type backoff struct {
-	attempts int // number of attempts since the last stream that lasted
+	attempts int // attempts since the last long-lived stream
 	failures int // failed attempts since a replica last answered
 }
 
-// after returns the pause after a search, and whether it is time to report that none succeeds. A wrong replica is no
-// failure, and the next search follows quickly, because one address may lead to any replica.
-func (b *backoff) after(code codes.Code, lasted time.Duration) (pause time.Duration, report bool) {
+// nextPause returns the pause after a search, and whether to log that the searches keep failing. Reaching the wrong
+// replica is not a failure. The next search then follows quickly, because one address may lead to any replica.
+func (b *backoff) nextPause(code codes.Code, lasted time.Duration) (pause time.Duration, report bool) {
 	const outage, fruitless = 10, 100
 	if lasted > 2*connectTimeout || code == codes.Aborted && b.failures >= outage {
 		*b = backoff{}
@@ -80,7 +82,7 @@ func (b *backoff) after(code codes.Code, lasted time.Duration) (pause time.Durat
 	case codes.Aborted:
 		b.failures = 0
 		pause, report = min(time.Duration(b.attempts)*10*time.Millisecond, time.Second), b.attempts == fruitless
-	case codes.Unimplemented: // an earlier release, which has no credentials
+	case codes.Unimplemented: // The replica runs an earlier release, which serves no credentials.
 		pause = min(time.Duration(b.failures)*time.Second, 10*time.Second)
 	default:
 		pause, report = min(time.Duration(b.failures)*100*time.Millisecond, 2*time.Second), b.failures == outage
@@ -88,18 +90,18 @@ func (b *backoff) after(code codes.Code, lasted time.Duration) (pause time.Durat
 	return pause/2 + rand.N(pause/2), report
 }
 
-// receive applies what a replica sends, until the stream ends. It closes the link.
-func (a *Agent) receive(l *link) error {
+// receive applies the updates from a replica until the stream ends, and then closes the stream.
+func (a *Agent) receive(l *replicaStream) error {
 	defer l.close()
 	var received atomic.Uint64
 	go cancelIfSilent(l.stream.Context(), l.conn, a.Credentials.misses(), &received, l.close)
-	if a.recent != nil {
-		go a.answerQuestions(l.stream.Context(), l.conn)
+	if a.recentTraffic != nil {
+		go a.serveTrafficQueries(l.stream.Context(), l.conn)
 	}
 	kind := resource.URLs[resource.Secret]
 	out := &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, InitialResourceVersions: a.Credentials.versions()}
 	for {
-		_ = l.stream.Send(out) // Recv returns the reason
+		_ = l.stream.Send(out) // If Send fails, Recv returns the reason.
 		in, err := l.stream.Recv()
 		if err != nil {
 			return err
@@ -110,17 +112,19 @@ func (a *Agent) receive(l *link) error {
 	}
 }
 
-// An agent must leave a silent replica as soon as its Envoy does, and gRPC allows only one ping in ten seconds.
+// The agent sends its own probes, because it must leave an unresponsive replica as quickly as its Envoy does, and gRPC
+// allows only one keepalive ping every ten seconds.
 const probeInterval, probeTimeout = 5 * time.Second, 4 * time.Second
 
-// hurriedTimeout replaces probeTimeout once a request waits for credentials: Envoy may have left already.
-const hurriedTimeout = time.Second
+// urgentProbeTimeout replaces probeTimeout while a request waits for credentials, because Envoy may already have moved
+// to another replica.
+const urgentProbeTimeout = time.Second
 
-// missGap is the shortest time between two probes or searches that requests cause.
-const missGap = 250 * time.Millisecond
+// minMissInterval is the minimum time between two probes or searches that are triggered by missing credentials.
+const minMissInterval = 250 * time.Millisecond
 
-// cancelIfSilent calls cancel once a replica neither answers a probe nor sends anything else, which received counts. A
-// value in misses means that a request waits for credentials.
+// cancelIfSilent calls cancel once a replica neither answers a probe nor sends any other message. received counts the
+// replica's messages. A value on misses means that a request is waiting for credentials.
 func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, misses <-chan struct{}, received *atomic.Uint64,
 	cancel func()) {
 	for {
@@ -129,24 +133,26 @@ func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, misses <-chan st
 		case <-ctx.Done():
 			return
 		case <-misses:
-			timeout = hurriedTimeout
+			timeout = urgentProbeTimeout
 		case <-time.After(probeInterval):
 		}
 		before := received.Load()
-		if !answers(ctx, conn, timeout, misses) && received.Load() == before {
+		if !probeReplica(ctx, conn, timeout, misses) && received.Load() == before {
 			cancel()
 			return
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(missGap):
+		case <-time.After(minMissInterval):
 		}
 	}
 }
 
-// answers probes a replica. Any answer counts, even that it has no such service. A miss shortens the timeout.
-func answers(ctx context.Context, conn *grpc.ClientConn, timeout time.Duration, misses <-chan struct{}) bool {
-	ctx, stop := context.WithCancel(ctx) // A deadline would be sent along, and the replica could answer with it.
+// probeReplica reports whether a replica answers a health check in time. Any response counts, even Unimplemented. A
+// value on misses shortens the timeout.
+func probeReplica(ctx context.Context, conn *grpc.ClientConn, timeout time.Duration, misses <-chan struct{}) bool {
+	// Set no deadline: gRPC would send it to the replica, whose DeadlineExceeded would count as an answer.
+	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	answered, end := make(chan struct{}), time.Now().Add(timeout)
 	go func() {
@@ -158,7 +164,7 @@ func answers(ctx context.Context, conn *grpc.ClientConn, timeout time.Duration, 
 		case <-answered:
 			return true
 		case <-misses:
-			end, misses = time.Now().Add(min(time.Until(end), hurriedTimeout)), nil
+			end, misses = time.Now().Add(min(time.Until(end), urgentProbeTimeout)), nil
 		case <-time.After(time.Until(end)):
 			return false
 		}
@@ -168,7 +174,8 @@ func answers(ctx context.Context, conn *grpc.ClientConn, timeout time.Duration, 
 func (a *Agent) apply(in *discoveryv3.DeltaDiscoveryResponse) {
 	for _, r := range in.GetResources() {
 		var s tlsv3.Secret
-		if r.GetResource().UnmarshalTo(&s) != nil { // it still replaces the earlier version, and admits nobody
+		// An unreadable secret still replaces the earlier version, so requests that need it are denied.
+		if r.GetResource().UnmarshalTo(&s) != nil {
 			a.log.Error("credentials cannot be read: report this as a bug", "name", r.GetName())
 		}
 		a.Credentials.Set(r.GetName(), r.GetVersion(), s.GetGenericSecret().GetSecret().GetInlineBytes())
@@ -178,7 +185,7 @@ func (a *Agent) apply(in *discoveryv3.DeltaDiscoveryResponse) {
 	}
 }
 
-// dial reads the pod's certificate anew, because it is renewed.
+// dial connects to a replica. It reads the pod's certificate on every call, because the certificate is renewed.
 func dial(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if c.CertFile != "" {

@@ -16,15 +16,15 @@ import (
 )
 
 func TestAgentLeavesOnlyASilentReplica(t *testing.T) {
-	const period = probeInterval + missGap
+	const period = probeInterval + minMissInterval
 	const well = 10*period + time.Second
 	for name, c := range map[string]struct {
 		misses []time.Duration // when requests begin to wait for credentials
 		want   time.Duration
 	}{
 		"no request waits":        {nil, 10*period + probeInterval + probeTimeout},
-		"before the next probe":   {[]time.Duration{well + 1}, well + 1 + hurriedTimeout},
-		"during a probe":          {[]time.Duration{11 * period}, 11*period + hurriedTimeout},
+		"before the next probe":   {[]time.Duration{well + 1}, well + 1 + urgentProbeTimeout},
+		"during a probe":          {[]time.Duration{11 * period}, 11*period + urgentProbeTimeout},
 		"while the replica works": {[]time.Duration{probeInterval - 1}, 10*period + probeInterval + probeTimeout - 1},
 	} {
 		t.Run(name, func(t *testing.T) { leaveSilentReplica(t, well, c.misses, c.want) })
@@ -67,28 +67,28 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var closed atomic.Int32
 		var asked atomic.Int32
-		open := func(address string) candidate {
+		open := func(address string) candidateConn {
 			switch address {
 			case "silent":
 				time.Sleep(connectTimeout)
-				return failed(context.DeadlineExceeded)
+				return failedCandidate(context.DeadlineExceeded)
 			case "wrong":
-				return failed(status.Error(codes.Aborted, "elsewhere"))
+				return failedCandidate(status.Error(codes.Aborted, "elsewhere"))
 			case "slow":
 				time.Sleep(connectTimeout - 1)
 			}
-			return candidate{func() (*link, error) { asked.Add(1); return &link{address: address}, nil },
+			return candidateConn{func() (*replicaStream, error) { asked.Add(1); return &replicaStream{address: address}, nil },
 				func() { closed.Add(1) }}
 		}
 		began := time.Now()
-		l, err := search([]string{"silent", "wrong", "slow", "silent", "right"}, open)
-		if took := time.Since(began); err != nil || l.address != "right" || took != 3*headStart {
+		l, err := findReplica([]string{"silent", "wrong", "slow", "silent", "right"}, open)
+		if took := time.Since(began); err != nil || l.address != "right" || took != 3*dialStagger {
 			t.Errorf("found %v after %v: %v", l, took, err)
 		}
-		if l, err = search([]string{"wrong", "silent"}, open); l != nil || status.Code(err) != codes.Aborted {
+		if l, err = findReplica([]string{"wrong", "silent"}, open); l != nil || status.Code(err) != codes.Aborted {
 			t.Errorf("without the right one: %v, %v", l, err)
 		}
-		if l, err = search([]string{"slow", "wrong"}, open); err != nil || l.address != "slow" {
+		if l, err = findReplica([]string{"slow", "wrong"}, open); err != nil || l.address != "slow" {
 			t.Errorf("with a slow one: %v, %v", l, err)
 		}
 		if closed.Load() != 1 || asked.Load() != 2 {
@@ -101,7 +101,7 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer, delay := []string{"192.0.2.1", "192.0.2.2"}, time.Duration(0)
-		r := resolver{known: map[string][]string{}, lookup: func(ctx context.Context, _ string) ([]string, error) {
+		r := resolver{lastIPs: map[string][]string{}, lookup: func(ctx context.Context, _ string) ([]string, error) {
 			select {
 			case <-ctx.Done():
 				return nil, ctx.Err()
@@ -118,8 +118,8 @@ func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 			}
 		}
 		expect("192.0.2.2:1", 0)
-		answer, delay = []string{"192.0.2.1", "192.0.2.3"}, skew
+		answer, delay = []string{"192.0.2.1", "192.0.2.3"}, maxStreamSkew
 		expect("192.0.2.2:1", lookupTimeout)
-		expect("192.0.2.3:1", skew)
+		expect("192.0.2.3:1", maxStreamSkew)
 	})
 }

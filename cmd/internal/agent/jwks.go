@@ -14,31 +14,32 @@ import (
 )
 
 const (
-	// These ages are short, because Envoy does not say when a token has an unknown key.
-	keySetFresh        = 5 * time.Second
-	lastingKeySetFresh = 30 * time.Second
-	// lastingKeySet is the max-age above which a provider is trusted to publish a key before it uses it. Dex states
-	// this much, and signs with a new key at once.
-	lastingKeySet = 10 * time.Minute
-	keySetStale   = 12 * time.Hour
+	// The TTLs are short, because Envoy does not tell the agent when a token is signed with an unknown key.
+	defaultKeySetTTL = 5 * time.Second
+	longKeySetTTL    = 30 * time.Second
+	// longMaxAge is the Cache-Control max-age above which a provider is trusted to publish a key before using it. Dex
+	// sends exactly this max-age, yet signs with a new key immediately.
+	longMaxAge         = 10 * time.Minute
+	maxKeySetStaleness = 12 * time.Hour
 
 	maxKeySets    = 10000
-	maxKeySetSize = 16 << 10 // bytes that may remain after jwks.Filter
+	maxKeySetSize = 16 << 10 // in bytes, after jwks.Filter
 )
 
-// keySet is a provider's keys for Envoy.
+// keySet is a provider's JSON Web Key Set, filtered for Envoy.
 type keySet struct {
-	keys  []byte
-	fresh time.Duration // age at which they are fetched again
+	keys []byte
+	ttl  time.Duration // age at which the keys are fetched again
 }
 
-// keySetID includes the authorities, so that no policy gets keys from a server that only another one trusts.
+// keySetID is the cache key of a key set. It includes the CA certificates, so that a policy never gets keys from a
+// server that only another policy trusts.
 type keySetID struct {
-	url         string
-	authorities [sha256.Size]byte
+	url    string
+	caHash [sha256.Size]byte
 }
 
-// serveKeys answers Envoy's request for a provider's keys. Nothing else of the provider's response is passed on.
+// serveKeys answers Envoy's request for a provider's JWKS. It passes on only the keys from the provider's response.
 func (p *providers) serveKeys(w http.ResponseWriter, r *http.Request) {
 	keys, err := p.keySet(r.Context(), r.URL.Query().Get("url"), r.URL.Query().Get("ca"))
 	if err != nil {
@@ -58,9 +59,9 @@ func (p *providers) keySet(ctx context.Context, url, credentials string) ([]byte
 		}
 		authorities = s.data
 	}
-	entry := p.keys.of(keySetID{url, sha256.Sum256(authorities)})
-	fresh := max(entry.last().fresh, keySetFresh)
-	set, err := entry.get(ctx, source[keySet]{fresh: fresh, stale: keySetStale, now: p.now,
+	entry := p.keySets.entry(keySetID{url, sha256.Sum256(authorities)})
+	fresh := max(entry.last().ttl, defaultKeySetTTL)
+	set, err := entry.get(ctx, fetchSource[keySet]{refreshAfter: fresh, maxAge: maxKeySetStaleness, now: p.now,
 		fetch: func(ctx context.Context) (keySet, error) {
 			set, err := p.fetchKeySet(ctx, url, authorities)
 			if err != nil {
@@ -73,7 +74,7 @@ func (p *providers) keySet(ctx context.Context, url, credentials string) ([]byte
 }
 
 func (p *providers) fetchKeySet(ctx context.Context, url string, authorities []byte) (keySet, error) {
-	client, err := p.client(authorities)
+	client, err := p.newHTTPClient(authorities)
 	if err != nil {
 		return keySet{}, err
 	}
@@ -90,16 +91,16 @@ func (p *providers) fetchKeySet(ctx context.Context, url string, authorities []b
 	case len(keys) > maxKeySetSize:
 		return keySet{}, fmt.Errorf("the keys have %d bytes, the limit is %d", len(keys), maxKeySetSize)
 	}
-	return keySet{keys, keySetFreshness(answer.header)}, nil
+	return keySet{keys, keySetTTL(answer.header)}, nil
 }
 
-var maxAge = regexp.MustCompile(`\bmax-age=(\d+)`)
+var maxAgePattern = regexp.MustCompile(`\bmax-age=(\d+)`)
 
-func keySetFreshness(header http.Header) time.Duration {
-	if match := maxAge.FindStringSubmatch(header.Get("Cache-Control")); match != nil {
-		if seconds, _ := strconv.ParseFloat(match[1], 64); seconds > lastingKeySet.Seconds() {
-			return lastingKeySetFresh
+func keySetTTL(header http.Header) time.Duration {
+	if match := maxAgePattern.FindStringSubmatch(header.Get("Cache-Control")); match != nil {
+		if seconds, _ := strconv.ParseFloat(match[1], 64); seconds > longMaxAge.Seconds() {
+			return longKeySetTTL
 		}
 	}
-	return keySetFresh
+	return defaultKeySetTTL
 }

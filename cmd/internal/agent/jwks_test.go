@@ -23,21 +23,21 @@ func TestKeysAreFetchedAgain(t *testing.T) {
 		defer server.Close()
 		first := time.Unix(1<<30, 0)
 		now := first
-		p := &providers{log: slog.New(slog.DiscardHandler), loopback: true, keys: newFetchedByKey[keySet](1),
+		p := &providers{log: slog.New(slog.DiscardHandler), allowLoopback: true, keySets: newFetchCache[keySet](1),
 			now: func() time.Time { return now }}
-		entry := p.keys.of(keySetID{url: server.URL, authorities: sha256.Sum256(nil)})
-		for ; !entry.got.After(first) && now.Sub(first) < time.Minute; now = now.Add(time.Second) {
+		entry := p.keySets.entry(keySetID{url: server.URL, caHash: sha256.Sum256(nil)})
+		for ; !entry.fetchedAt.After(first) && now.Sub(first) < time.Minute; now = now.Add(time.Second) {
 			if _, err := p.keySet(t.Context(), server.URL, ""); err != nil {
 				t.Fatal(err)
 			}
 			entry.mu.Lock()
-			running := entry.running
+			running := entry.fetchDone
 			entry.mu.Unlock()
 			if running != nil { // a request waits only briefly for a fetch
 				<-running
 			}
 		}
-		if got := entry.got.Sub(first); got != time.Duration(want)*time.Second {
+		if got := entry.fetchedAt.Sub(first); got != time.Duration(want)*time.Second {
 			t.Errorf("with Cache-Control %q, the keys are fetched again after %v", control, got)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sharedMemory returns an empty file that no disk holds, and the path at which processes of the same user can open it.
+// sharedMemory returns an empty in-memory file, and the path at which processes of the same user can open it.
 func sharedMemory() (*os.File, string, error) {
 	self, err := os.Readlink("/proc/self")
 	if err != nil {

@@ -18,11 +18,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// checkPatience bounds a request's wait for the provider. After 10 s, Envoy would answer 503 itself, without cookies.
-const checkPatience = 8 * time.Second
+// oidcCheckTimeout limits how long a request waits for the provider. After 10 s, Envoy would respond with 503 itself,
+// without setting the cookies.
+const oidcCheckTimeout = 8 * time.Second
 
-// visit is a request to a host with an OpenID Connect login.
-type visit struct {
+// oidcRequest is a request to a host that is protected by an OpenID Connect login.
+type oidcRequest struct {
 	*request
 	login.Settings
 	client *oidcClient
@@ -31,51 +32,53 @@ type visit struct {
 	now    int64  // in Unix milliseconds
 }
 
-// checkLogin lets requests with a session pass, and runs the authorization code flow for browsers without one.
+// checkLogin allows requests that have a session, and runs the authorization code flow for browsers without a session.
 func (p *providers) checkLogin(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
-	v, err := p.newVisit(r)
+	v, err := p.newOIDCRequest(r)
 	if err != nil {
 		return nil, err
 	}
 	if r.metadata.GetFilterMetadata()[login.PayloadNamespace].GetFields()[v.Policy] != nil {
-		// The policy also targets the Gateway, where it has admitted the request and removed its cookies.
+		// The policy also targets the Gateway. The Gateway's check has already allowed the request and removed the
+		// policy's cookies.
 		return allow(&authv3.OkHttpResponse{HeadersToRemove: []string{login.ClaimsHeader}}), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkPatience)
+	ctx, cancel := context.WithTimeout(ctx, oidcCheckTimeout)
 	defer cancel()
 	switch path, query, _ := strings.Cut(r.GetPath(), "?"); path {
 	case v.CallbackPath:
-		return v.callback(ctx, query), nil
+		return v.handleCallback(ctx, query), nil
 	case v.LogoutPath:
 		return v.logout(ctx), nil
 	}
 	switch s, failure := v.currentSession(ctx); {
 	case s != nil:
-		return v.admit(s)
-	case isAway(failure.err):
-		return v.offerLogin(typev3.StatusCode_ServiceUnavailable, providerAway, r.GetPath()), nil
-	case v.awaitsWinner(ctx, failure.refused):
+		return v.allowSession(s)
+	case isTransient(failure.err):
+		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, r.GetPath()), nil
+	case v.waitForRacingRefresh(ctx, failure.refusedSince):
 		return v.redirect(typev3.StatusCode_TemporaryRedirect, v.origin+r.GetPath()), nil
-	case !v.navigates():
+	case !v.isNavigation():
 		return v.challenge(), nil
 	}
-	return v.begin(ctx, r.GetPath()), nil
+	return v.beginLogin(ctx, r.GetPath()), nil
 }
 
-func (p *providers) newVisit(r *request) (*visit, error) {
-	v := &visit{request: r, now: p.now().UnixMilli()}
+func (p *providers) newOIDCRequest(r *request) (*oidcRequest, error) {
+	v := &oidcRequest{request: r, now: p.now().UnixMilli()}
 	err := json.Unmarshal(r.settings, &v.Settings)
 	if err != nil || r.secret == nil {
 		return nil, errors.New("the question about a login is incomplete")
 	}
-	if v.client, err = parsed(r.secret, p.parseClient); err != nil {
+	if v.client, err = parseOnce(r.secret, p.parseClient); err != nil {
 		return nil, err
 	}
-	aead, err := chacha20poly1305.NewX(v.client.CookieKey) // its nonces are long enough to be random
+	aead, err := chacha20poly1305.NewX(v.client.CookieKey) // XChaCha20 nonces are long enough to be random.
 	if err != nil {
 		return nil, err
 	}
-	// Envoy sets this header, unless a trusted proxy did. Over HTTP/2, the client chooses the request's own scheme.
+	// Envoy or a trusted proxy sets X-Forwarded-Proto. The request's own scheme is not used, because an HTTP/2 client
+	// can choose it.
 	origin := url.URL{Scheme: "http", Host: strings.ToLower(r.GetHost())}
 	if slices.Contains(r.headers("x-forwarded-proto"), "https") {
 		origin.Scheme = "https"
@@ -83,27 +86,28 @@ func (p *providers) newVisit(r *request) (*visit, error) {
 	v.origin = origin.String()
 	binding := fmt.Sprintf("%s %q %q %q %t", origin.Scheme, origin.Hostname(), v.Session.Scopes, v.Session.Claims,
 		v.Session.AccessToken)
-	if len(v.Session.Denying) > 0 { // earlier sessions may lack these claims only because the user info was refused
+	// An earlier session may lack these claims only because the user info request was refused.
+	if len(v.Session.Denying) > 0 {
 		binding += fmt.Sprintf(" %q", v.Session.Denying)
 	}
 	v.jar = newCookieJar(aead, v.Policy, binding, origin.Scheme == "https", r.headers("cookie"))
 	return v, nil
 }
 
-// navigates reports whether a browser asks for a page, and so can show the provider's.
-func (v *visit) navigates() bool {
-	if mode := v.headers("sec-fetch-mode"); len(mode) > 0 { // browsers send it only over HTTPS
+// isNavigation reports whether a browser is loading a page, and so can display the provider's login page.
+func (v *oidcRequest) isNavigation() bool {
+	if mode := v.headers("sec-fetch-mode"); len(mode) > 0 { // Browsers send this header only over HTTPS.
 		return v.GetMethod() == http.MethodGet && mode[0] == "navigate"
 	}
-	return v.GetMethod() == http.MethodGet && v.acceptsPage()
+	return v.GetMethod() == http.MethodGet && v.acceptsHTML()
 }
 
-func (v *visit) acceptsPage() bool {
+func (v *oidcRequest) acceptsHTML() bool {
 	return strings.Contains(strings.Join(v.headers("accept"), ","), "text/html")
 }
 
-// admit lets the request pass with the user's claims, and without the policy's cookies.
-func (v *visit) admit(s *session) (*authv3.CheckResponse, error) {
+// allowSession allows the request. It adds the user's claims as headers and removes the policy's cookies.
+func (v *oidcRequest) allowSession(s *session) (*authv3.CheckResponse, error) {
 	claims, err := s.claimsHeader()
 	if err != nil {
 		return nil, err
@@ -113,19 +117,19 @@ func (v *visit) admit(s *session) (*authv3.CheckResponse, error) {
 		if value == "" {
 			out.HeadersToRemove = append(out.HeadersToRemove, name)
 		} else {
-			out.Headers = append(out.Headers, header(name, value))
+			out.Headers = append(out.Headers, overwriteHeader(name, value))
 		}
 	}
 	replace(login.ClaimsHeader, claims)
-	replace("cookie", strings.Join(v.jar.others, "; "))
+	replace("cookie", strings.Join(v.jar.otherCookies, "; "))
 	for _, h := range v.Headers {
 		replace(h.Name, claimText(claimAt(s.Claims, h.Claim)))
 	}
 	if v.Session.AccessToken {
 		replace("authorization", claimText("Bearer "+s.AccessToken))
 	}
-	if len(v.jar.changes) > 0 { // no cache may give the session to others
-		out.ResponseHeadersToAdd = append(v.jar.changes, addedHeader("cache-control", "no-store"))
+	if len(v.jar.setCookies) > 0 { // A cache must not serve the session cookie to other users.
+		out.ResponseHeadersToAdd = append(v.jar.setCookies, addedHeader("cache-control", "no-store"))
 	}
 	return allow(out), nil
 }

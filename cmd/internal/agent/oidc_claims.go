@@ -15,15 +15,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// decodeExactly is like json.Unmarshal, but numbers keep their digits as a json.Number.
-func decodeExactly(text []byte, value any) error {
+// decodeKeepingNumbers is like json.Unmarshal, but decodes numbers as json.Number, so that they keep all digits.
+func decodeKeepingNumbers(text []byte, value any) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
 	return decoder.Decode(value)
 }
 
-// replaceLargeNumbers returns a copy of a claim with other values for the numbers that equal their neighbours as a
-// float64.
+// replaceLargeNumbers returns a copy of claim in which replace is applied to each number that is too large for a
+// float64 to represent exactly.
 func replaceLargeNumbers(claim any, replace func(json.Number) any) any {
 	switch v := claim.(type) {
 	case json.Number:
@@ -46,12 +46,14 @@ func replaceLargeNumbers(claim any, replace func(json.Number) any) any {
 	return claim
 }
 
-// withoutLargeNumbers is for the claims of earlier releases, which have rounded such numbers to those of other users.
+// withoutLargeNumbers replaces the large numbers in claims with nil. Earlier releases rounded large numbers, so a
+// number in one of their sessions may identify a different user.
 func withoutLargeNumbers(claims map[string]any) map[string]any {
 	return replaceLargeNumbers(claims, func(json.Number) any { return nil }).(map[string]any)
 }
 
-// claimsHeader returns the value of login.ClaimsHeader. It has large numbers as text, since Envoy would round them.
+// claimsHeader returns the value of login.ClaimsHeader. It encodes large numbers as strings, since Envoy would round
+// them.
 func (s *session) claimsHeader() (string, error) {
 	claims := replaceLargeNumbers(s.Claims, func(n json.Number) any { return n.String() }).(map[string]any)
 	for _, name := range login.ScopeClaims {
@@ -71,7 +73,7 @@ func (s *session) claimsHeader() (string, error) {
 	return base64.StdEncoding.EncodeToString(wire), err
 }
 
-// claimAt returns the claim that some keys lead to, or nil.
+// claimAt returns the nested claim at path, or nil.
 func claimAt(claims map[string]any, path []string) any {
 	var at any = claims
 	for _, key := range path {
@@ -81,7 +83,7 @@ func claimAt(claims map[string]any, path []string) any {
 	return at
 }
 
-// pickClaims returns only the claims that some paths lead to.
+// pickClaims returns only the claims at the given paths.
 func pickClaims(all map[string]any, paths [][]string) map[string]any {
 	out := map[string]any{}
 	for _, path := range paths {
@@ -101,7 +103,8 @@ func pickClaims(all map[string]any, paths [][]string) map[string]any {
 	return out
 }
 
-// claimText returns a claim as Envoy's filter for JWTs writes it into a header, or "" if no header can hold it.
+// claimText formats a claim as Envoy's JWT filter does for a header. It returns "" if the claim is not a valid header
+// value.
 func claimText(claim any) string {
 	switch v := claim.(type) {
 	case nil:
@@ -116,6 +119,6 @@ func claimText(claim any) string {
 	case json.Number:
 		return v.String()
 	}
-	text, _ := json.Marshal(claim) // it was decoded from JSON
+	text, _ := json.Marshal(claim) // cannot fail: the claim was decoded from JSON
 	return base64.StdEncoding.EncodeToString(text)
 }

@@ -17,68 +17,71 @@ import (
 )
 
 const (
-	// cookieSize is the size of a part of a session. Browsers drop cookies of more than 4096 bytes.
-	cookieSize = 3800
-	// maxAttempts is the number of logins that a browser can have begun at once, such as in several tabs.
-	maxAttempts = 8
+	// maxCookieSize is the number of bytes of a session that one cookie holds. Browsers drop cookies of more than 4096
+	// bytes.
+	maxCookieSize = 3800
+	// maxLoginAttempts is the number of logins that a browser can have in progress at once, for example in several
+	// tabs.
+	maxLoginAttempts = 8
 
-	sessionCookie = "s" // followed by the number of the part
-	attemptCookie = "a" // followed by the state
+	sessionCookie = "s" // followed by the index of the session's part
+	attemptCookie = "a" // followed by the OAuth state parameter
 	refusalCookie = "r"
 )
 
 // cookieJar reads and writes the cookies of one policy during one request.
 type cookieJar struct {
-	prefix  string // prefix of all the policy's cookie names
-	secure  bool
-	aead    cipher.AEAD
-	binding string // what values are valid for, beside their key
+	prefix         string // prefix of all the policy's cookie names
+	secure         bool
+	aead           cipher.AEAD
+	associatedData string // AEAD data that binds cookie values to an origin and to session settings
 
-	names   []string          // without prefix; browsers send the oldest first
-	values  map[string]string // by name
-	others  []string          // the request's other cookies, as they were sent
-	changes []*corev3.HeaderValueOption
+	names        []string          // the policy's cookie names without prefix; browsers send the oldest first
+	values       map[string]string // by name
+	otherCookies []string          // the request's other cookies, as they were sent
+	setCookies   []*corev3.HeaderValueOption
 }
 
 func newCookieJar(aead cipher.AEAD, policy, binding string, secure bool, headers []string) *cookieJar {
 	id := sha256.Sum256([]byte(policy))
-	j := &cookieJar{prefix: fmt.Sprintf("fleetgate-%x-", id[:6]), secure: secure, aead: aead, binding: binding,
+	j := &cookieJar{prefix: fmt.Sprintf("fleetgate-%x-", id[:6]), secure: secure, aead: aead, associatedData: binding,
 		values: map[string]string{}}
 	plain := j.prefix
 	if secure {
-		j.prefix = "__Host-" + j.prefix // no other host of the domain can set such a cookie
+		j.prefix = "__Host-" + j.prefix // No other host in the domain can set a __Host- cookie.
 	}
 	for pair := range strings.SplitSeq(strings.Join(headers, ";"), ";") {
 		pair = strings.Trim(pair, " \t")
 		rest, ours := strings.CutPrefix(pair, j.prefix)
 		if name, value, _ := strings.Cut(rest, "="); ours {
 			j.names, j.values[name] = append(j.names, name), value
-		} else if pair != "" && !strings.HasPrefix(pair, plain) && utf8.ValidString(pair) { // Envoy takes only UTF-8
-			j.others = append(j.others, pair)
+		} else if pair != "" && !strings.HasPrefix(pair, plain) && utf8.ValidString(pair) { // Envoy accepts only UTF-8.
+			j.otherCookies = append(j.otherCookies, pair)
 		}
 	}
 	return j
 }
 
-// set adds a Set-Cookie header. With maxAge 0, the cookie ends when the browser is closed; below that, it is deleted.
+// set adds a Set-Cookie header. If maxAge is 0, the cookie expires when the browser closes. If maxAge is negative, the
+// cookie is deleted.
 func (j *cookieJar) set(name, value string, maxAge int) {
 	cookie := http.Cookie{Name: j.prefix + name, Value: value, Path: "/", MaxAge: maxAge, Secure: j.secure,
 		HttpOnly: true, SameSite: http.SameSiteLaxMode}
 	if text := cookie.String(); text != "" {
-		j.changes = append(j.changes, addedHeader("set-cookie", text))
+		j.setCookies = append(j.setCookies, addedHeader("set-cookie", text))
 	}
 }
 
-// addedHeader keeps the other values of a header.
+// addedHeader returns a header option that appends value and keeps the header's existing values.
 func addedHeader(name, value string) *corev3.HeaderValueOption {
 	return &corev3.HeaderValueOption{Header: &corev3.HeaderValue{Key: name, Value: value}}
 }
 
 func (j *cookieJar) seal(name string, value any) string {
-	plain, _ := json.Marshal(value) // it has only what was decoded from JSON
+	plain, _ := json.Marshal(value) // cannot fail: value holds only JSON types
 	nonce := make([]byte, j.aead.NonceSize())
 	_, _ = rand.Read(nonce) // it never returns an error
-	return base64.RawURLEncoding.EncodeToString(j.aead.Seal(nonce, nonce, plain, []byte(name+" "+j.binding)))
+	return base64.RawURLEncoding.EncodeToString(j.aead.Seal(nonce, nonce, plain, []byte(name+" "+j.associatedData)))
 }
 
 func (j *cookieJar) open(name, text string, value any) bool {
@@ -87,18 +90,19 @@ func (j *cookieJar) open(name, text string, value any) bool {
 	if err != nil || len(sealed) < size {
 		return false
 	}
-	plain, err := j.aead.Open(nil, sealed[:size], sealed[size:], []byte(name+" "+j.binding))
-	return err == nil && decodeExactly(plain, value) == nil
+	plain, err := j.aead.Open(nil, sealed[:size], sealed[size:], []byte(name+" "+j.associatedData))
+	return err == nil && decodeKeepingNumbers(plain, value) == nil
 }
 
-func sessionPart(i int) string { return sessionCookie + strconv.Itoa(i) }
+func sessionCookieName(i int) string { return sessionCookie + strconv.Itoa(i) }
 
-// session returns the browser's session, which may have expired, or nil. A part that ends in "." has a successor.
+// session returns the browser's session, which may have expired, or nil. A session can span several cookies. A cookie
+// value that ends in "." continues in the next cookie.
 func (j *cookieJar) session() *session {
 	var text strings.Builder
 	for i, more := 0, true; more; i++ {
 		var part string
-		part, more = strings.CutSuffix(j.values[sessionPart(i)], ".")
+		part, more = strings.CutSuffix(j.values[sessionCookieName(i)], ".")
 		text.WriteString(part)
 	}
 	if s := new(session); j.open(sessionCookie, text.String(), s) {
@@ -109,38 +113,39 @@ func (j *cookieJar) session() *session {
 
 func (j *cookieJar) setSession(s *session) {
 	text, i := j.seal(sessionCookie, s), 0
-	for ; len(text) > cookieSize; i, text = i+1, text[cookieSize:] {
-		j.set(sessionPart(i), text[:cookieSize]+".", 0)
+	for ; len(text) > maxCookieSize; i, text = i+1, text[maxCookieSize:] {
+		j.set(sessionCookieName(i), text[:maxCookieSize]+".", 0)
 	}
-	j.set(sessionPart(i), text, 0)
+	j.set(sessionCookieName(i), text, 0)
 	j.deleteSession(i + 1)
 }
 
-// deleteSession deletes the parts of the session from one on.
+// deleteSession deletes the session cookies whose index is from or higher.
 func (j *cookieJar) deleteSession(from int) {
-	for i := from; i <= 2*maxSessionSize/cookieSize; i++ {
-		if _, ok := j.values[sessionPart(i)]; ok {
-			j.set(sessionPart(i), "", -1)
+	for i := from; i <= 2*maxSessionSize/maxCookieSize; i++ {
+		if _, ok := j.values[sessionCookieName(i)]; ok {
+			j.set(sessionCookieName(i), "", -1)
 		}
 	}
 }
 
-// addAttempt stores a login that begins, and deletes the oldest if there are too many.
-func (j *cookieJar) addAttempt(state string, a attempt) {
+// addAttempt stores a new login attempt, and deletes the oldest attempts if there are too many.
+func (j *cookieJar) addAttempt(state string, a loginAttempt) {
 	old := slices.DeleteFunc(slices.Clone(j.names), func(n string) bool { return !strings.HasPrefix(n, attemptCookie) })
-	for _, name := range old[:min(max(len(old)+1-maxAttempts, 0), maxAttempts)] {
+	for _, name := range old[:min(max(len(old)+1-maxLoginAttempts, 0), maxLoginAttempts)] {
 		j.set(name, "", -1)
 	}
 	j.setAttempt(state, a)
 }
 
-// setAttempt stores a login. It overrides what takeAttempt has deleted, since browsers apply cookies in order.
-func (j *cookieJar) setAttempt(state string, a attempt) {
+// setAttempt stores a login attempt. It overrides an earlier deletion by takeAttempt, since browsers apply Set-Cookie
+// headers in order.
+func (j *cookieJar) setAttempt(state string, a loginAttempt) {
 	j.set(attemptCookie+state, j.seal(attemptCookie+state, a), int(attemptLifetime.Seconds()))
 }
 
-// takeAttempt returns and deletes the login that this browser has begun with a state.
-func (j *cookieJar) takeAttempt(state string) (a attempt, ok bool) {
+// takeAttempt returns and deletes the login attempt that this browser started with the given state.
+func (j *cookieJar) takeAttempt(state string) (a loginAttempt, ok bool) {
 	name := attemptCookie + state
 	ok = j.open(name, j.values[name], &a)
 	if ok {
@@ -149,13 +154,13 @@ func (j *cookieJar) takeAttempt(state string) (a attempt, ok bool) {
 	return a, ok
 }
 
-// setRefusal stores since when the provider refuses to refresh a session.
-func (j *cookieJar) setRefusal(sessionID string, since int64) {
+// setRefusedSince stores the time at which the provider first refused to refresh a session.
+func (j *cookieJar) setRefusedSince(sessionID string, since int64) {
 	j.set(refusalCookie, j.seal(refusalCookie+sessionID, since), int(attemptLifetime.Seconds()))
 }
 
-// refusal returns what setRefusal has stored for a session, or 0.
-func (j *cookieJar) refusal(sessionID string) (since int64) {
+// refusedSince returns the time that setRefusedSince stored for a session, or 0.
+func (j *cookieJar) refusedSince(sessionID string) (since int64) {
 	j.open(refusalCookie+sessionID, j.values[refusalCookie], &since)
 	return since
 }

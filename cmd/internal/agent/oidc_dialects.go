@@ -10,21 +10,22 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 )
 
-// maxLogoutHint is the length of the largest ID token that a session keeps for a provider that can do without it. A
-// larger one would swell the cookies of every request, and the URL of the logout.
-const maxLogoutHint = 2 << 10
+// maxLogoutHintSize is the size of the largest ID token that a session keeps for logout, unless the provider requires
+// the token. A larger token would bloat the cookies of every request, and the logout URL.
+const maxLogoutHintSize = 2 << 10
 
-// These tell the providers that depart from the specifications. Okta can have any host, but its paths are fixed.
+// These patterns identify providers that deviate from the specifications. Okta can use any host, but its paths are
+// fixed.
 var (
 	googleIssuer  = regexp.MustCompile(`^https://accounts\.google\.com$`)
 	cognitoIssuer = regexp.MustCompile(`^https://[a-z-]*cognito-idp\.[a-z0-9-]+\.amazonaws\.com/`)
-	oktaLogout    = regexp.MustCompile(`^https://[^/]+/oauth2/([^/]+/)?v1/logout$`)
+	oktaLogoutURL = regexp.MustCompile(`^https://[^/]+/oauth2/([^/]+/)?v1/logout$`)
 )
 
-// scopeParameters returns the parameters of a login that ask for some scopes.
+// scopeParameters returns the authorization request parameters that ask for the given scopes.
 //
-// Google refuses offline_access. It issues a refresh token for access_type=offline, and only when the user consents.
-// Other providers get no prompt=consent, which would make them ask at every login.
+// Google rejects offline_access. It issues a refresh token for access_type=offline, and only when the user consents.
+// Other providers are not sent prompt=consent, which would make them prompt at every login.
 func (e *endpoints) scopeParameters(scopes []string) url.Values {
 	query := url.Values{}
 	if i := slices.Index(scopes, oidc.ScopeOfflineAccess); i >= 0 && googleIssuer.MatchString(e.Issuer) {
@@ -35,20 +36,21 @@ func (e *endpoints) scopeParameters(scopes []string) url.Values {
 	return query
 }
 
-// logoutHint returns an ID token if a session should keep it for the logout.
+// logoutHint returns the ID token if the session should keep it as the id_token_hint for logout, and "" otherwise.
 func (e *endpoints) logoutHint(token string) string {
-	tooLarge := len(token) > maxLogoutHint && !oktaLogout.MatchString(e.EndSession)
+	tooLarge := len(token) > maxLogoutHintSize && !oktaLogoutURL.MatchString(e.EndSession)
 	if tooLarge || e.EndSession == "" || cognitoIssuer.MatchString(e.Issuer) {
 		return ""
 	}
 	return token
 }
 
-// logoutParameters follows OpenID Connect RP-Initiated Logout 1.0. It returns nil if the provider has no logout, or
-// would answer with an error: Okta requires the ID token, and Cognito a URL to go to, under a name of its own.
+// logoutParameters returns the query for OpenID Connect RP-Initiated Logout 1.0. It returns nil if the provider has no
+// logout endpoint or would respond with an error. Okta requires the ID token. Cognito requires a redirect URL, in the
+// nonstandard parameter logout_uri.
 func (e *endpoints) logoutParameters(client, token, after string) url.Values {
 	cognito := cognitoIssuer.MatchString(e.Issuer)
-	if e.EndSession == "" || cognito && after == "" || oktaLogout.MatchString(e.EndSession) && token == "" {
+	if e.EndSession == "" || cognito && after == "" || oktaLogoutURL.MatchString(e.EndSession) && token == "" {
 		return nil
 	}
 	if cognito {
@@ -64,9 +66,9 @@ func (e *endpoints) logoutParameters(client, token, after string) url.Values {
 	return query
 }
 
-// withParameters adds to the query that an endpoint may already have.
+// withParameters adds parameters to an endpoint URL, which may already have a query.
 func withParameters(endpoint string, more url.Values) string {
-	u, _ := url.Parse(endpoint) // fetchEndpoints has parsed it
+	u, _ := url.Parse(endpoint) // cannot fail: fetchEndpoints has already parsed it
 	query := u.Query()
 	maps.Copy(query, more)
 	u.RawQuery = query.Encode()

@@ -14,10 +14,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// The ages for a provider's discovery document, and for the keys of its ID tokens.
+// Cache lifetimes of a provider's discovery document and of the signing keys for its ID tokens.
 const (
-	discoveryFresh = 10 * time.Minute
-	discoveryStale = 12 * time.Hour
+	discoveryTTL          = 10 * time.Minute
+	maxDiscoveryStaleness = 12 * time.Hour
 )
 
 // endpoints is a provider's discovery document.
@@ -33,7 +33,8 @@ type endpoints struct {
 }
 
 func (c *oidcClient) discover(ctx context.Context) (*endpoints, error) {
-	return c.endpoints.get(ctx, source[*endpoints]{fresh: discoveryFresh, stale: discoveryStale, now: c.providers.now,
+	return c.endpoints.get(ctx, fetchSource[*endpoints]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
+		now: c.providers.now,
 		fetch: func(ctx context.Context) (*endpoints, error) {
 			e, err := c.fetchEndpoints(ctx)
 			if err != nil {
@@ -55,22 +56,23 @@ func (c *oidcClient) fetchEndpoints(ctx context.Context) (*endpoints, error) {
 	if !c.isIssuer(e.Issuer) {
 		return nil, fmt.Errorf("the provider calls itself %.200q", e.Issuer)
 	}
-	// Only browsers go to these, so the transport never checks them.
+	// Only browsers request these two endpoints, so providerTransport never checks them.
 	for _, text := range []string{e.Authorization, cmp.Or(e.EndSession, c.Issuer)} {
-		if u, err := url.Parse(text); err != nil || login.CheckURL(u, c.providers.loopback) != nil {
+		if u, err := url.Parse(text); err != nil || login.CheckURL(u, c.providers.allowLoopback) != nil {
 			return nil, fmt.Errorf("the endpoint %q is no https URL of a provider", text)
 		}
 	}
 	return e, nil
 }
 
-// isIssuer reports whether a name is the provider's. With and without a final slash, it has one discovery document, and
-// so means the same provider.
+// isIssuer reports whether name is the provider's issuer URL. It ignores a trailing slash, because both spellings have
+// the same discovery document.
 func (c *oidcClient) isIssuer(name string) bool {
 	return strings.TrimSuffix(name, "/") == strings.TrimSuffix(c.Issuer, "/")
 }
 
-// secretInBody reports whether the provider lacks Basic authentication of clients, which is the default.
-func (e *endpoints) secretInBody() bool {
+// needsSecretInBody reports whether the provider does not support client_secret_basic, which is the default method of
+// client authentication.
+func (e *endpoints) needsSecretInBody() bool {
 	return len(e.AuthMethods) > 0 && !slices.Contains(e.AuthMethods, "client_secret_basic")
 }

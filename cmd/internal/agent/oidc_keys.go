@@ -11,13 +11,14 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// signatureAlgorithms are those with public keys.
+// signatureAlgorithms lists the accepted algorithms, which all use public keys.
 var signatureAlgorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384,
 	jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
-// signingKeys returns the provider's keys as they were fetched last.
+// signingKeys returns the provider's signing keys, from the cache if possible.
 func (c *oidcClient) signingKeys(ctx context.Context, e *endpoints) ([]jose.JSONWebKey, error) {
-	return c.keys.get(ctx, source[[]jose.JSONWebKey]{fresh: discoveryFresh, stale: discoveryStale, now: c.providers.now,
+	return c.keys.get(ctx, fetchSource[[]jose.JSONWebKey]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
+		now:   c.providers.now,
 		fetch: func(ctx context.Context) ([]jose.JSONWebKey, error) { return c.fetchSigningKeys(ctx, e) }})
 }
 
@@ -27,7 +28,7 @@ func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *endpoints) (keys [
 		return nil, fmt.Errorf("fetching the keys: %w", err)
 	}
 	var set struct{ Keys []json.RawMessage }
-	_ = json.Unmarshal(answer.body, &set) // anything else has no keys
+	_ = json.Unmarshal(answer.body, &set) // An invalid response yields no keys.
 	for _, raw := range set.Keys {
 		if key := (jose.JSONWebKey{}); key.UnmarshalJSON(raw) == nil && key.IsPublic() {
 			keys = append(keys, key)
@@ -39,9 +40,9 @@ func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *endpoints) (keys [
 	return keys, nil
 }
 
-// signedPayload returns what the provider has signed. It fetches the keys again if none fits (OpenID Connect Core,
-// 10.1.1). The token comes from the provider itself, so no client can cause that.
-func (c *oidcClient) signedPayload(ctx context.Context, e *endpoints, token string) ([]byte, error) {
+// verifySignature verifies a signed token and returns its payload. If no key matches, it fetches the keys again (OpenID
+// Connect Core, 10.1.1). The token comes directly from the provider, so a client cannot trigger that fetch.
+func (c *oidcClient) verifySignature(ctx context.Context, e *endpoints, token string) ([]byte, error) {
 	signed, err := jose.ParseSignedCompact(token, signatureAlgorithms)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
@@ -71,13 +72,14 @@ func (c *oidcClient) signedPayload(ctx context.Context, e *endpoints, token stri
 	return nil, err
 }
 
-// verify returns a valid ID token, or nil for none.
-func (c *oidcClient) verify(ctx context.Context, e *endpoints, token string) (*oidc.IDToken, error) {
+// verifyIDToken verifies and parses an ID token. It returns nil if token is empty.
+func (c *oidcClient) verifyIDToken(ctx context.Context, e *endpoints, token string) (*oidc.IDToken, error) {
 	if token == "" {
 		return nil, nil
 	}
-	// The library would report keys that cannot be fetched like a wrong signature, so it gets the checked payload.
-	payload, err := c.signedPayload(ctx, e, token)
+	// The oidc library would report a failed key fetch like an invalid signature, so the signature is verified here and
+	// the library gets the verified payload.
+	payload, err := c.verifySignature(ctx, e, token)
 	if err != nil {
 		return nil, fmt.Errorf("checking the ID token: %w", err)
 	}
@@ -85,14 +87,14 @@ func (c *oidcClient) verify(ctx context.Context, e *endpoints, token string) (*o
 	for _, algorithm := range signatureAlgorithms {
 		config.SupportedSigningAlgs = append(config.SupportedSigningAlgs, string(algorithm))
 	}
-	id, err := oidc.NewVerifier(e.Issuer, checkedPayload(payload), config).Verify(ctx, token)
+	id, err := oidc.NewVerifier(e.Issuer, verifiedPayload(payload), config).Verify(ctx, token)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	}
 	return id, nil
 }
 
-// checkedPayload is an oidc.KeySet for one token, whose signature is known to be right.
-type checkedPayload []byte
+// verifiedPayload is an oidc.KeySet for one token whose signature is already verified.
+type verifiedPayload []byte
 
-func (p checkedPayload) VerifySignature(context.Context, string) ([]byte, error) { return p, nil }
+func (p verifiedPayload) VerifySignature(context.Context, string) ([]byte, error) { return p, nil }

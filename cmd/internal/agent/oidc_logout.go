@@ -10,23 +10,23 @@ import (
 )
 
 const (
-	// logoutPatience bounds the wait for the provider, so that a logout always deletes the cookies.
-	logoutPatience = 5 * time.Second
-	// maxRevocations bounds the revocations of one policy that wait for another try.
-	maxRevocations = 256
+	// logoutTimeout limits the wait for the provider, so that a logout always deletes the cookies.
+	logoutTimeout = 5 * time.Second
+	// maxPendingRevocations limits how many revocations of one policy can wait for a retry.
+	maxPendingRevocations = 256
 )
 
-// revocationDelays are the times between the tries of a revocation while the provider is away.
+// revocationDelays are the delays between retries of a revocation while the provider is unavailable.
 var revocationDelays = []time.Duration{10 * time.Second, time.Minute, 10 * time.Minute, time.Hour}
 
-// logout deletes the session, and sends the browser to the provider to end that one too.
-func (v *visit) logout(ctx context.Context) *authv3.CheckResponse {
-	ctx, cancel := context.WithTimeout(ctx, logoutPatience)
+// logout deletes the session, and redirects the browser to the provider to end the provider's session too.
+func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
+	ctx, cancel := context.WithTimeout(ctx, logoutTimeout)
 	defer cancel()
 	s, after := &session{}, ""
-	if held := v.heldSession(); held != nil {
-		s = v.client.providers.renewals.newest(v.Policy, held)
-		v.client.providers.renewals.forget(v.Policy, held)
+	if held := v.cookieSession(); held != nil {
+		s = v.client.providers.refreshes.newestSession(v.Policy, held)
+		v.client.providers.refreshes.forget(v.Policy, held)
 	}
 	v.jar.deleteSession(0)
 	if s.RefreshToken != "" {
@@ -43,11 +43,11 @@ func (v *visit) logout(ctx context.Context) *authv3.CheckResponse {
 	if after != "" {
 		return v.redirect(typev3.StatusCode_Found, after)
 	}
-	return v.answer(typev3.StatusCode_OK, "You are logged out here, but perhaps not at the identity provider.")
+	return v.textResponse(typev3.StatusCode_OK, "You are logged out here, but perhaps not at the identity provider.")
 }
 
-// revoke makes a refresh token useless (RFC 7009), so that a copy of the cookie ends with its session. While the
-// provider is away, it tries again in the background after each of some delays.
+// revoke invalidates a refresh token (RFC 7009), so that a copied cookie cannot be refreshed after logout. While the
+// provider is unavailable, revoke retries in the background after each of the delays.
 func (c *oidcClient) revoke(ctx context.Context, token string, delays []time.Duration) {
 	e, err := c.discover(ctx)
 	if err == nil && e.Revocation != "" {
@@ -56,15 +56,15 @@ func (c *oidcClient) revoke(ctx context.Context, token string, delays []time.Dur
 	if err != nil {
 		c.warn("a refresh token cannot be revoked", err)
 	}
-	if !isAway(err) || len(delays) == 0 {
+	if !isTransient(err) || len(delays) == 0 {
 		return
 	}
-	if c.revocations.Add(1) > maxRevocations {
-		c.revocations.Add(-1)
+	if c.pendingRevocations.Add(1) > maxPendingRevocations {
+		c.pendingRevocations.Add(-1)
 		return
 	}
 	time.AfterFunc(delays[0], func() {
-		c.revocations.Add(-1)
+		c.pendingRevocations.Add(-1)
 		_, _ = fetchSafely(func(ctx context.Context) (any, error) {
 			c.revoke(ctx, token, delays[1:])
 			return nil, nil

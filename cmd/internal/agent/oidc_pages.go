@@ -10,7 +10,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 )
 
-const providerAway = "The identity provider cannot be reached. Try again later."
+const providerUnavailableText = "The identity provider cannot be reached. Try again later."
 
 const loginPage = `<!DOCTYPE html>
 <html lang="en">
@@ -21,52 +21,56 @@ const loginPage = `<!DOCTYPE html>
 </html>
 `
 
-// answer makes Envoy send a text, with the changes of cookies.
-func (v *visit) answer(code typev3.StatusCode, text string) *authv3.CheckResponse {
-	out := deny(code, append(v.jar.changes, header("cache-control", "no-store"))...)
+// textResponse makes Envoy respond with plain text and the pending Set-Cookie headers.
+func (v *oidcRequest) textResponse(code typev3.StatusCode, text string) *authv3.CheckResponse {
+	out := deny(code, append(v.jar.setCookies, overwriteHeader("cache-control", "no-store"))...)
 	out.GetDeniedResponse().Body = text + "\n"
 	return out
 }
 
-// offerLogin is like answer, but gives a browser a link that begins a login and returns to a path. The link works also
-// where a service worker hides that the browser navigates, and for a session that the provider fails to refresh.
-func (v *visit) offerLogin(code typev3.StatusCode, text, path string) *authv3.CheckResponse {
-	out := v.answer(code, text)
-	if v.acceptsPage() {
+// loginPageResponse is like textResponse, but gives a browser a link that starts a login and returns to path. The link
+// also works if a service worker hides that the request is a navigation, or if the provider fails to refresh the
+// session.
+func (v *oidcRequest) loginPageResponse(code typev3.StatusCode, text, path string) *authv3.CheckResponse {
+	out := v.textResponse(code, text)
+	if v.acceptsHTML() {
 		link := v.origin + v.CallbackPath + "?" + url.Values{returnParameter: {v.returnPath(path)}}.Encode()
 		page := out.GetDeniedResponse()
 		page.Body = fmt.Sprintf(loginPage, html.EscapeString(text), html.EscapeString(link))
-		page.Headers = append(page.Headers, header("content-type", "text/html; charset=utf-8"),
-			header("content-security-policy", "default-src 'none'"))
+		page.Headers = append(page.Headers, overwriteHeader("content-type", "text/html; charset=utf-8"),
+			overwriteHeader("content-security-policy", "default-src 'none'"))
 	}
 	return out
 }
 
-// challenge answers 401, and names the other ways to enter. They share one line: the clients of registries read only
-// the first scheme of a line, and would prefer Bearer to a password. A browser would answer Basic with a dialog.
-func (v *visit) challenge() *authv3.CheckResponse {
-	out := v.offerLogin(typev3.StatusCode_Unauthorized, "Log in with a browser first.", v.GetPath())
+// challenge responds with 401 and lists the other authentication methods in WWW-Authenticate. The methods share one
+// header line: registry clients read only the first scheme of each line, and would prefer Bearer to a password.
+// Browsers are not offered Basic, because they would show a password dialog.
+func (v *oidcRequest) challenge() *authv3.CheckResponse {
+	out := v.loginPageResponse(typev3.StatusCode_Unauthorized, "Log in with a browser first.", v.GetPath())
 	value := v.Challenge
 	if v.PasswordChallenge != "" && !v.isBrowser() {
 		value = v.PasswordChallenge + ", " + value
 	}
 	if page := out.GetDeniedResponse(); value != "" {
-		page.Headers = append(page.Headers, header("www-authenticate", value))
+		page.Headers = append(page.Headers, overwriteHeader("www-authenticate", value))
 	}
 	return out
 }
 
-// isBrowser relies on the user agent only without TLS, where browsers send no Sec-Fetch-Mode.
-func (v *visit) isBrowser() bool {
+// isBrowser reports whether the client is a browser. It relies on User-Agent only without TLS, where browsers send no
+// Sec-Fetch-Mode.
+func (v *oidcRequest) isBrowser() bool {
 	return len(v.headers("sec-fetch-mode")) > 0 ||
 		!v.jar.secure && strings.HasPrefix(strings.Join(v.headers("user-agent"), ""), "Mozilla/")
 }
 
-func (v *visit) redirect(code typev3.StatusCode, to string) *authv3.CheckResponse {
-	return deny(code, append(v.jar.changes, header("cache-control", "no-store"), header("location", to))...)
+func (v *oidcRequest) redirect(code typev3.StatusCode, to string) *authv3.CheckResponse {
+	return deny(code, append(v.jar.setCookies, overwriteHeader("cache-control", "no-store"), overwriteHeader("location", to))...)
 }
 
-// returnTo leads to a path of this host. Without the origin, the path //other.example would be a host.
-func (v *visit) returnTo(path string) *authv3.CheckResponse {
+// redirectToPath redirects to a path on this host. It prepends the origin, because a browser would otherwise read the
+// path //other.example as a host.
+func (v *oidcRequest) redirectToPath(path string) *authv3.CheckResponse {
 	return v.redirect(typev3.StatusCode_Found, v.origin+path)
 }

@@ -14,40 +14,41 @@ import (
 )
 
 const (
-	// slowPause is how long valid sessions begin no refresh after one has kept its request waiting in vain.
-	slowPause = 30 * time.Second
-	// raceDelay is how long a request waits for the response with which another proxy sends the refreshed session.
-	raceDelay = time.Second
-	// raceLength is the time after a refusal during which requests wait like that.
-	raceLength = 3 * time.Second
+	// slowRefreshPause is how long valid sessions start no refresh after a slow refresh has failed.
+	slowRefreshPause = 30 * time.Second
+	// refreshRaceDelay is how long a request waits for another proxy to send the refreshed session to the browser.
+	refreshRaceDelay = time.Second
+	// refreshRaceWindow is how long after a refused refresh requests still wait for another proxy.
+	refreshRaceWindow = 3 * time.Second
 )
 
-// heldSession returns the session in the request's cookies, which may have expired, or nil.
-func (v *visit) heldSession() *session {
+// cookieSession returns the session in the request's cookies, which may have expired, or nil.
+func (v *oidcRequest) cookieSession() *session {
 	s := v.jar.session()
-	if s != nil && s.ID == "" { // an earlier release has written it
-		text := fmt.Appendf(nil, "%x %q %q %d", v.client.CookieKey, v.jar.binding, s.RefreshToken, s.Expiry)
+	if s != nil && s.ID == "" { // An earlier release wrote this session.
+		text := fmt.Appendf(nil, "%x %q %q %d", v.client.CookieKey, v.jar.associatedData, s.RefreshToken, s.Expiry)
 		id := sha256.Sum256(text)
 		s.ID, s.Claims = base64.RawURLEncoding.EncodeToString(id[:16]), withoutLargeNumbers(s.Claims)
 	}
 	return s
 }
 
-// currentSession returns the valid session of the request, or else nil and why no refresh has brought one.
+// currentSession returns the request's valid session. If there is none, it returns nil and the result of the failed
+// refresh, if any.
 //
-// A session is refreshed before it expires, and a failed refresh never deletes its cookies. Another proxy may have used
-// the same refresh token, in which case its response carries the new session.
-func (v *visit) currentSession(ctx context.Context) (*session, outcome) {
-	held := v.heldSession()
+// A session is refreshed before it expires. A failed refresh never deletes the cookies, because another proxy may have
+// used the same refresh token, and that proxy's response then carries the new session.
+func (v *oidcRequest) currentSession(ctx context.Context) (*session, refreshResult) {
+	held := v.cookieSession()
 	if held == nil {
-		return nil, outcome{}
+		return nil, refreshResult{}
 	}
-	end := held.began() + cmp.Or(time.Duration(v.Seconds)*time.Second, login.DefaultLifetime).Milliseconds()
+	end := held.loginTime() + cmp.Or(time.Duration(v.Seconds)*time.Second, login.DefaultLifetime).Milliseconds()
 	if v.now >= end {
-		return nil, outcome{}
+		return nil, refreshResult{}
 	}
-	s := v.client.providers.renewals.newest(v.Policy, held)
-	result := v.renew(ctx, s)
+	s := v.client.providers.refreshes.newestSession(v.Policy, held)
+	result := v.refreshIfDue(ctx, s)
 	s = cmp.Or(result.next, s)
 	if s != held {
 		sent := *s
@@ -57,53 +58,56 @@ func (v *visit) currentSession(ctx context.Context) (*session, outcome) {
 	if v.now >= min(s.Expiry, end) {
 		return nil, result
 	}
-	return s, outcome{}
+	return s, refreshResult{}
 }
 
-// renew refreshes a session that is due, once for all requests that have it. The request that begins a refresh waits
-// for it even if the session is valid, since only its response takes the new refresh token to the other proxies.
-func (v *visit) renew(ctx context.Context, s *session) outcome {
+// refreshIfDue refreshes a session that is due. All requests with the same session share one refresh. The request that
+// starts the refresh waits for it even if the session is still valid, because the other proxies learn the new refresh
+// token only from the cookies in that request's response.
+func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResult {
 	c, want, valid := v.client, v.Session, v.now < s.Expiry
-	if s.RefreshToken == "" || v.now < s.Renew || valid && v.now < c.slowUntil.Load() {
-		return outcome{}
+	if s.RefreshToken == "" || v.now < s.Renew || valid && v.now < c.refreshPausedUntil.Load() {
+		return refreshResult{}
 	}
-	e, began := c.providers.renewals.begin(v.Policy, s.ID, func(ctx context.Context) (*session, error) {
+	e, began := c.providers.refreshes.startRefresh(v.Policy, s.ID, func(ctx context.Context) (*session, error) {
 		next, err := c.refresh(ctx, want, s)
-		if err != nil && (next != nil || !errors.Is(err, errRefused)) { // a refused token is how sessions end
+		// A refused token is the normal end of a session, so it is not logged.
+		if err != nil && (next != nil || !errors.Is(err, errRefused)) {
 			c.warn("a session cannot be refreshed", err)
 		}
 		return next, err
 	})
 	if valid && !began {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, refetchPatience)
+		ctx, cancel = context.WithTimeout(ctx, maxRefreshWait)
 		defer cancel()
 	}
-	result, before := c.providers.renewals.await(ctx, e), v.now
+	result, before := c.providers.refreshes.await(ctx, e), v.now
 	v.now = c.providers.now().UnixMilli()
-	if began && isAway(result.err) && v.now-before > refetchPatience.Milliseconds() {
-		c.slowUntil.Store(v.now + slowPause.Milliseconds())
+	if began && isTransient(result.err) && v.now-before > maxRefreshWait.Milliseconds() {
+		c.refreshPausedUntil.Store(v.now + slowRefreshPause.Milliseconds())
 	}
 	return result
 }
 
-// awaitsWinner delays a request whose refresh token another proxy may just have used, and reports whether the browser
-// should repeat it. A cookie bounds the repetitions across proxies. A page waits only once, since it can log in.
-func (v *visit) awaitsWinner(ctx context.Context, refused int64) bool {
+// waitForRacingRefresh delays a request whose refresh token another proxy may have just used. It reports whether the
+// browser should retry the request. A cookie limits the retries across proxies. A navigation waits only once, since it
+// can start a new login instead.
+func (v *oidcRequest) waitForRacingRefresh(ctx context.Context, refused int64) bool {
 	if refused == 0 || !strings.HasPrefix(v.GetPath(), "/") {
 		return false
 	}
-	length, id := raceLength, v.heldSession().ID
-	if v.navigates() {
-		length = raceDelay
+	length, id := refreshRaceWindow, v.cookieSession().ID
+	if v.isNavigation() {
+		length = refreshRaceDelay
 	}
-	refused = min(refused, cmp.Or(v.jar.refusal(id), refused))
+	refused = min(refused, cmp.Or(v.jar.refusedSince(id), refused))
 	if v.now >= refused+length.Milliseconds() {
 		return false
 	}
-	v.jar.setRefusal(id, refused)
+	v.jar.setRefusedSince(id, refused)
 	select {
-	case <-time.After(raceDelay):
+	case <-time.After(refreshRaceDelay):
 	case <-ctx.Done():
 	}
 	return true

@@ -9,82 +9,84 @@ import (
 )
 
 const (
-	// renewalLifetime is how long requests with a session get its successor after the browser has shown that it has it.
-	// They were on their way, and their refresh token may be valid only once.
-	renewalLifetime = time.Minute
-	maxRenewals     = 4096
+	// refreshGracePeriod is how long requests with an old session still get the refreshed session after the browser has
+	// started to use it. These requests were already in flight, and their refresh token may be single-use.
+	refreshGracePeriod = time.Minute
+	maxRefreshEntries  = 4096
 )
 
-// renewals holds the latest refreshes of a proxy by the IDs of the sessions that were refreshed. A successor is kept
-// until the browser has it, since the response with its cookies may be late or lost.
-type renewals struct {
+// refreshCache holds a proxy's recent session refreshes, keyed by the ID of the old session. It keeps a refreshed
+// session until the browser has received it, since the response that sets the cookies may be late or lost.
+type refreshCache struct {
 	now     func() time.Time
-	mu      sync.Mutex // guards all entries too
-	entries *sharedCache[renewal]
+	mu      sync.Mutex // also guards the fields of all entries
+	entries *sharedCache[refreshEntry]
 }
 
-// renewal is the refresh of one session.
-type renewal struct {
-	outcome
-	running  chan struct{} // closed when the refresh ends; nil = none runs
-	tried    time.Time     // when the last refresh ended
-	received time.Time     // when a request first had the successor
+// refreshEntry tracks the refresh of one session.
+type refreshEntry struct {
+	refreshResult
+	running     chan struct{} // closed when the refresh ends; nil if no refresh is running
+	lastAttempt time.Time     // when the last refresh ended
+	deliveredAt time.Time     // when a request first carried the refreshed session
 }
 
-// outcome is what the last refresh of a session has brought.
-type outcome struct {
-	next    *session // may come with an error: see oidcClient.refresh
-	err     error
-	refused int64 // since when the provider refuses the session, in Unix milliseconds; 0 = it does not
+// refreshResult is the result of a session's last refresh.
+type refreshResult struct {
+	next         *session // the refreshed session; may be set along with err, see oidcClient.refresh
+	err          error
+	refusedSince int64 // Unix milliseconds of the provider's first refusal, or 0
 }
 
-func newRenewals(now func() time.Time) *renewals {
-	return &renewals{now: now, entries: newSharedCache[renewal](maxRenewals)}
+func newRefreshCache(now func() time.Time) *refreshCache {
+	return &refreshCache{now: now, entries: newSharedCache[refreshEntry](maxRefreshEntries)}
 }
 
 // find returns the entry of a session, or nil. The caller holds mu.
-func (r *renewals) find(policy, id string) *renewal {
+func (r *refreshCache) find(policy, id string) *refreshEntry {
 	e := r.entries.get(policy, id)
-	if e != nil && !e.received.IsZero() && r.now().Sub(e.received) >= renewalLifetime {
+	if e != nil && !e.deliveredAt.IsZero() && r.now().Sub(e.deliveredAt) >= refreshGracePeriod {
 		r.entries.remove(policy, id)
 		return nil
 	}
 	return e
 }
 
-// newest returns the last successor of the session that a browser has sent, or else that session.
-func (r *renewals) newest(policy string, held *session) *session {
+// newestSession follows the refreshes of the session that a browser sent, and returns the newest session. It returns
+// held if there was no refresh.
+func (r *refreshCache) newestSession(policy string, held *session) *session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.find(policy, held.Parent); e != nil && e.received.IsZero() {
-		e.received = r.now()
+	if e := r.find(policy, held.Parent); e != nil && e.deliveredAt.IsZero() {
+		e.deliveredAt = r.now()
 	}
 	s, first := held, r.find(policy, held.ID)
 	for e := first; e != nil && e.next != nil; e = r.find(policy, s.ID) {
-		s, first.outcome = e.next, e.outcome // the chain stays short, however many responses are lost
+		s, first.refreshResult = e.next, e.refreshResult // Keep the chain short, however many responses are lost.
 	}
 	return s
 }
 
-// forget removes the entries that lead to a session and away from it.
-func (r *renewals) forget(policy string, s *session) {
+// forget removes the entries for s and for the session that s replaced.
+func (r *refreshCache) forget(policy string, s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.entries.remove(policy, s.Parent)
 	r.entries.remove(policy, s.ID)
 }
 
-// begin refreshes a session, unless that is done, under way, or has just failed. The refresh outlives the request.
-func (r *renewals) begin(policy, id string, refresh func(context.Context) (*session, error)) (e *renewal,
-	began bool) {
+// startRefresh starts refreshing a session, unless a refresh has succeeded, is running, or has just failed. The refresh
+// outlives the request.
+func (r *refreshCache) startRefresh(policy, id string,
+	refresh func(context.Context) (*session, error)) (e *refreshEntry, began bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e = r.find(policy, id)
 	if e == nil {
-		e = &renewal{}
+		e = &refreshEntry{}
 		r.entries.put(policy, id, e)
 	}
-	if e.next != nil || e.running != nil || r.now().Sub(e.tried) < refetchDelay {
+	if e.next != nil || e.running != nil || r.now().Sub(e.lastAttempt) < refetchDelay {
 		return e, false
 	}
 	e.running = make(chan struct{})
@@ -92,24 +94,25 @@ func (r *renewals) begin(policy, id string, refresh func(context.Context) (*sess
 	return e, true
 }
 
-func (r *renewals) run(policy string, e *renewal, refresh func(context.Context) (*session, error)) {
+func (r *refreshCache) run(policy string, e *refreshEntry, refresh func(context.Context) (*session, error)) {
 	next, err := fetchSafely(refresh)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	result := outcome{next: next, err: err}
+	result := refreshResult{next: next, err: err}
 	if next == nil && errors.Is(err, errRefused) {
-		result.refused = cmp.Or(e.refused, r.now().UnixMilli())
+		result.refusedSince = cmp.Or(e.refusedSince, r.now().UnixMilli())
 	}
-	e.outcome, e.tried = result, r.now()
-	if next != nil && err != nil { // the successor is due, but not at once
-		r.entries.put(policy, next.ID, &renewal{outcome: outcome{err: err}, tried: e.tried})
+	e.refreshResult, e.lastAttempt = result, r.now()
+	if next != nil && err != nil { // The new session is still due for a refresh. Delay the retry.
+		r.entries.put(policy, next.ID,
+			&refreshEntry{refreshResult: refreshResult{err: err}, lastAttempt: e.lastAttempt})
 	}
 	close(e.running)
 	e.running = nil
 }
 
-// await returns the outcome of a refresh once it has ended.
-func (r *renewals) await(ctx context.Context, e *renewal) outcome {
+// await waits for a running refresh to end, and returns its result.
+func (r *refreshCache) await(ctx context.Context, e *refreshEntry) refreshResult {
 	r.mu.Lock()
 	running := e.running
 	r.mu.Unlock()
@@ -117,10 +120,10 @@ func (r *renewals) await(ctx context.Context, e *renewal) outcome {
 		select {
 		case <-running:
 		case <-ctx.Done():
-			return outcome{err: errLate}
+			return refreshResult{err: errProviderTimeout}
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return e.outcome
+	return e.refreshResult
 }

@@ -85,7 +85,7 @@ func (r *loginRig) heal() {
 }
 
 func (r *loginRig) startProxy() func(*request) (*authv3.CheckResponse, error) {
-	a := &Agent{log: slog.New(slog.NewTextHandler(r, nil)), checkers: map[string]checker{}, pages: http.NewServeMux()}
+	a := &Agent{log: slog.New(slog.NewTextHandler(r, nil)), checkers: map[string]checker{}, mux: http.NewServeMux()}
 	a.registerProviders(Config{})
 	s := &secret{}
 	s.data, _ = json.Marshal(login.Client{Issuer: r.issuer, ID: "web", Secret: mockSecret, CookieKey: make([]byte, 32)})

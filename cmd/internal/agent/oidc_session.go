@@ -9,44 +9,46 @@ import (
 )
 
 const (
-	// maxLifetime is the longest time for which a session is valid without the provider being asked.
-	maxLifetime = 24 * time.Hour
-	// maxSessionSize bounds a session as JSON. Its cookies take a third more, and Envoy accepts 96 KiB of headers.
+	// maxSessionValidity is the longest time that a session stays valid without contacting the provider.
+	maxSessionValidity = 24 * time.Hour
+	// maxSessionSize limits the JSON size of a session. The cookies are a third larger, and Envoy accepts 96 KiB of
+	// headers.
 	maxSessionSize = 20 << 10
-	// maxClaimsHeader is the length from which Envoy's filter header_to_metadata ignores a header.
-	maxClaimsHeader = 8 << 10
+	// maxClaimsHeaderSize is the size at which Envoy's header_to_metadata filter starts to ignore a header.
+	maxClaimsHeaderSize = 8 << 10
 )
 
-// errTooLarge means that a user's tokens or claims do not fit into a session.
-var errTooLarge = errors.New("the session is too large")
+// errSessionTooLarge means that a user's tokens or claims do not fit into a session.
+var errSessionTooLarge = errors.New("the session is too large")
 
-// session is the state of a login that the browser stores. A complete session is immutable.
+// session is the state of a logged-in user, which the browser stores in cookies. It is immutable once built.
 type session struct {
 	Subject      string         `json:"sub"`
-	Claims       map[string]any `json:"claims"` // only those that the policy reads
+	Claims       map[string]any `json:"claims"` // only the claims that the policy reads
 	Renew        int64          `json:"renew"`  // when a refresh is due, in Unix milliseconds
 	Expiry       int64          `json:"expiry"`
 	RefreshToken string         `json:"refresh,omitempty"`
-	AccessToken  string         `json:"access,omitempty"` // only if it is forwarded
+	AccessToken  string         `json:"access,omitempty"` // set only if the policy forwards it
 	IDToken      string         `json:"id,omitempty"`     // see endpoints.logoutHint
 
 	// Sessions of earlier releases lack these fields.
-	Login        int64    `json:"login,omitempty"`   // see began
+	Login        int64    `json:"login,omitempty"`   // see loginTime
 	SignedExpiry int64    `json:"signed,omitempty"`  // expiry of the newest ID token
-	FromUserInfo []string `json:"info,omitempty"`    // the names of the claims that no ID token has stated
+	FromUserInfo []string `json:"info,omitempty"`    // names of the claims that came only from the user info
 	ID           string   `json:"sid,omitempty"`     // random, and new at each refresh
-	Parent       string   `json:"parent,omitempty"`  // ID of the session that this one has replaced in the browser
-	Landing      string   `json:"landing,omitempty"` // the path to which the login has led
+	Parent       string   `json:"parent,omitempty"`  // ID of the session that this one replaced in the browser
+	Landing      string   `json:"landing,omitempty"` // path that the browser returned to after login
 
-	received []string // the names of all claims that the provider has sent; cookies do not hold them
+	receivedClaims []string // names of all claims that the provider sent; not stored in cookies
 }
 
-// began returns the time of the login. A session that does not have it counts from when it was issued, which is the
-// same for all copies of its cookies.
-func (s *session) began() int64 { return cmp.Or(s.Login, s.Expiry-4*(s.Expiry-s.Renew)) }
+// loginTime returns the time of the login. If the session does not record it, loginTime returns the time the session
+// was issued, which is the same for all copies of its cookies.
+func (s *session) loginTime() int64 { return cmp.Or(s.Login, s.Expiry-4*(s.Expiry-s.Renew)) }
 
-// endBy shortens a session that is issued now.
-func (s *session) endBy(now, end int64) {
+// capExpiry makes a newly issued session expire no later than end. A refresh is due after three quarters of the
+// lifetime.
+func (s *session) capExpiry(now, end int64) {
 	if s.Expiry == 0 || end < s.Expiry {
 		s.Renew, s.Expiry = now+(end-now)*3/4, end
 	}
@@ -58,9 +60,9 @@ func (s *session) checkSize() error {
 		return err
 	}
 	claims, err := s.claimsHeader()
-	if len(text) > maxSessionSize || len(claims) >= maxClaimsHeader {
-		return fmt.Errorf("%w: it has %d bytes, and its claims %d: let the provider send fewer groups", errTooLarge,
-			len(text), len(claims))
+	if len(text) > maxSessionSize || len(claims) >= maxClaimsHeaderSize {
+		return fmt.Errorf("%w: it has %d bytes, and its claims %d: let the provider send fewer groups",
+			errSessionTooLarge, len(text), len(claims))
 	}
 	return err
 }

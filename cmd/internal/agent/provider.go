@@ -19,40 +19,40 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// Limits for requests to identity providers, whose URLs tenants choose.
+// Limits for requests to identity providers. Tenants choose the providers' URLs.
 const (
-	providerTimeout     = 15 * time.Second
-	providerBody        = 256 << 10
-	providerRedirects   = 3
-	providerConnections = 32 // connections of one policy to one host
+	providerTimeout        = 15 * time.Second
+	maxProviderBodySize    = 256 << 10
+	maxProviderRedirects   = 3
+	maxProviderConnections = 32 // per policy and host
 )
 
 // providers is the part of the agent that talks to identity providers.
 type providers struct {
-	log         *slog.Logger
-	now         func() time.Time
-	loopback    bool // providers may have loopback addresses
-	credentials *Credentials
-	keys        *fetchedByKey[keySet]
-	renewals    *renewals
-	absent      *traffic.AbsentClaims
+	log           *slog.Logger
+	now           func() time.Time
+	allowLoopback bool // providers may have loopback addresses
+	credentials   *Credentials
+	keySets       *fetchCache[keySet]
+	refreshes     *refreshCache
+	absentClaims  *traffic.AbsentClaims
 }
 
-// registerProviders adds remote keys and logins to what the agent serves.
+// registerProviders registers the agent's handlers for remote JWKS and OIDC logins.
 func (a *Agent) registerProviders(c Config) {
-	p := &providers{log: a.log, now: c.Now, loopback: c.Loopback, credentials: &a.Credentials,
-		keys: newFetchedByKey[keySet](maxKeySets), absent: cmp.Or(c.AbsentClaims, new(traffic.AbsentClaims))}
+	p := &providers{log: a.log, now: c.Now, allowLoopback: c.Loopback, credentials: &a.Credentials,
+		keySets: newFetchCache[keySet](maxKeySets), absentClaims: cmp.Or(c.AbsentClaims, new(traffic.AbsentClaims))}
 	if p.now == nil {
 		p.now = time.Now
 	}
-	p.renewals = newRenewals(p.now)
+	p.refreshes = newRefreshCache(p.now)
 	a.checkers[login.Check] = p.checkLogin
-	a.pages.HandleFunc("GET "+login.KeysPath, p.serveKeys)
+	a.mux.HandleFunc("GET "+login.KeysPath, p.serveKeys)
 }
 
-// client returns a client that trusts some authorities, none = those of the system. It uses no HTTP proxy, which would
-// hide the provider's address from checkAddress.
-func (p *providers) client(authorities []byte) (*http.Client, error) {
+// newHTTPClient returns a client that trusts the given CA certificates, or the system roots if there are none. The
+// client uses no HTTP proxy, because a proxy would hide the provider's address from checkAddress.
+func (p *providers) newHTTPClient(authorities []byte) (*http.Client, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if len(authorities) > 0 {
 		config.RootCAs = x509.NewCertPool()
@@ -63,38 +63,38 @@ func (p *providers) client(authorities []byte) (*http.Client, error) {
 	dialer := &net.Dialer{Timeout: providerTimeout,
 		ControlContext: func(_ context.Context, _, to string, _ syscall.RawConn) error { return p.checkAddress(to) }}
 	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, DisableKeepAlives: true,
-		TLSHandshakeTimeout: providerTimeout, MaxConnsPerHost: providerConnections, MaxResponseHeaderBytes: 64 << 10}
+		TLSHandshakeTimeout: providerTimeout, MaxConnsPerHost: maxProviderConnections, MaxResponseHeaderBytes: 64 << 10}
 	return &http.Client{Timeout: providerTimeout, CheckRedirect: checkRedirect,
-		Transport: providerTransport{p.loopback, transport}}, nil
+		Transport: providerTransport{p.allowLoopback, transport}}, nil
 }
 
-// checkAddress is called for each connection, after its name was resolved.
+// checkAddress rejects reserved IP addresses. It is called for each connection, after DNS resolution.
 func (p *providers) checkAddress(to string) error {
 	at, err := netip.ParseAddrPort(to)
 	if err != nil {
 		return err
 	}
-	if kind := address.Reserved(at.Addr()); kind != "" && (kind != address.Loopback || !p.loopback) {
+	if kind := address.Reserved(at.Addr()); kind != "" && (kind != address.Loopback || !p.allowLoopback) {
 		return fmt.Errorf("%s is a reserved address (%s), which no provider may have", at.Addr(), kind)
 	}
 	return nil
 }
 
 func checkRedirect(_ *http.Request, via []*http.Request) error {
-	if len(via) > providerRedirects || via[0].Method != http.MethodGet { // a POST has the client secret
+	if len(via) > maxProviderRedirects || via[0].Method != http.MethodGet { // A POST carries the client secret.
 		return http.ErrUseLastResponse
 	}
 	return nil
 }
 
-// providerTransport checks each URL, also those of redirects and of discovery, and bounds each response.
+// providerTransport checks every URL, including URLs from redirects and discovery, and limits the size of responses.
 type providerTransport struct {
-	loopback bool
-	next     http.RoundTripper
+	allowLoopback bool
+	next          http.RoundTripper
 }
 
 func (t providerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if err := login.CheckURL(req.URL, t.loopback); err != nil {
+	if err := login.CheckURL(req.URL, t.allowLoopback); err != nil {
 		if req.Body != nil {
 			_ = req.Body.Close()
 		}
@@ -104,6 +104,6 @@ func (t providerTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if err != nil {
 		return nil, err
 	}
-	resp.Body = http.MaxBytesReader(nil, resp.Body, providerBody)
+	resp.Body = http.MaxBytesReader(nil, resp.Body, maxProviderBodySize)
 	return resp, nil
 }

@@ -23,7 +23,7 @@ func TestAddressesOfProviders(t *testing.T) {
 		"0.0.0.0:443": {},
 	} {
 		for i, loopback := range []bool{false, true} {
-			if err := (&providers{loopback: loopback}).checkAddress(to); (err == nil) != want[i] {
+			if err := (&providers{allowLoopback: loopback}).checkAddress(to); (err == nil) != want[i] {
 				t.Errorf("%s, with loopback %t: %v", to, loopback, err)
 			}
 		}
@@ -34,7 +34,7 @@ func TestAddressesOfProviders(t *testing.T) {
 func TestDialerOfProvidersChecksAddresses(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
-	client, _ := (&providers{}).client(nil)
+	client, _ := (&providers{}).newHTTPClient(nil)
 	client.Transport = client.Transport.(providerTransport).next
 	if _, err := client.Get(server.URL); err == nil || !strings.Contains(err.Error(), "reserved address (loopback)") {
 		t.Errorf("got %v", err)
@@ -56,9 +56,9 @@ func (f *redirector) RoundTrip(req *http.Request) (*http.Response, error) {
 func TestRedirectsOfProviders(t *testing.T) {
 	for line, want := range map[string]int{"GET https://b.example": 2, "POST https://b.example": 1,
 		"GET http://db.bank.svc": 1, "GET https://169.254.169.254": 1, "GET http://localhost": 1,
-		"GET " + strings.Repeat("https://b.example?to=", 9): 1 + providerRedirects} {
+		"GET " + strings.Repeat("https://b.example?to=", 9): 1 + maxProviderRedirects} {
 		fake := &redirector{}
-		client, _ := (&providers{}).client(nil)
+		client, _ := (&providers{}).newHTTPClient(nil)
 		client.Transport = providerTransport{next: fake}
 		method, to, _ := strings.Cut(line, " ")
 		req, _ := http.NewRequest(method, "https://a.example?to="+to, nil)
@@ -75,12 +75,12 @@ func TestOnlyKeysArePassedOn(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"note": "private", "keys": [{"kty": "oct", "k": "private"}, ` + key + `, "note": "private"}]}`: key + "}",
 		`{"private": 1}`: "no JSON Web Key Set", `{"keys": []}`: "withdrawn",
-		`{"keys": [` + key + `}]}` + strings.Repeat(" ", providerBody): "too large",
+		`{"keys": [` + key + `}]}` + strings.Repeat(" ", maxProviderBodySize): "too large",
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, body)
 		}))
-		p := &providers{log: slog.New(slog.DiscardHandler), loopback: true}
+		p := &providers{log: slog.New(slog.DiscardHandler), allowLoopback: true}
 		set, err := p.fetchKeySet(t.Context(), server.URL, nil)
 		if got := fmt.Sprint(string(set.keys), err); !strings.Contains(got, want) ||
 			strings.Contains(got, "private") {
@@ -92,10 +92,10 @@ func TestOnlyKeysArePassedOn(t *testing.T) {
 
 func TestFetched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var f fetched[int32]
+		var f cachedValue[int32]
 		var fetches atomic.Int32
 		var hangs, withdrawn atomic.Bool
-		s := source[int32]{fresh: time.Minute, stale: time.Hour, now: time.Now,
+		s := fetchSource[int32]{refreshAfter: time.Minute, maxAge: time.Hour, now: time.Now,
 			fetch: func(ctx context.Context) (int32, error) {
 				n := fetches.Add(1)
 				time.Sleep(time.Millisecond)
@@ -130,7 +130,7 @@ func TestFetched(t *testing.T) {
 		expect("after that", 2, 2, time.Millisecond)
 		hangs.Store(true)
 		time.Sleep(time.Minute)
-		expect("when the provider hangs", 2, 3, refetchPatience)
+		expect("when the provider hangs", 2, 3, maxRefreshWait)
 		time.Sleep(providerTimeout)
 		expect("just after a failure", 2, 3, 0)
 		time.Sleep(refetchDelay)

@@ -18,28 +18,28 @@ import (
 const (
 	// Each policy may log reportBurst lines at once, and then one a second.
 	reportBurst = 20
-	// maxReporters is the number of policies whose allowance is remembered.
-	maxReporters = 1000
+	// maxReportLimiters is the number of policies whose log rate limiter is kept.
+	maxReportLimiters = 1000
 )
 
-// reports logs the requests that policies in the mode Report would refuse.
-type reports struct {
+// reportLogger logs the requests that policies in Report mode would deny.
+type reportLogger struct {
 	log *slog.Logger
 	now func() time.Time
 
-	mu         sync.Mutex
-	allowances *lru.Cache // of *rate.Limiter, by policy
+	mu       sync.Mutex
+	limiters *lru.Cache // maps a policy to its *rate.Limiter
 }
 
-func newReports(c Config) *reports {
+func newReportLogger(c Config) *reportLogger {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	return &reports{log: c.Log, now: c.Now, allowances: lru.New(maxReporters)}
+	return &reportLogger{log: c.Log, now: c.Now, limiters: lru.New(maxReportLimiters)}
 }
 
-// check lets every request pass. It leaves the query out of the log, since that may hold credentials.
-func (s *reports) check(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+// check logs the request and always allows it. It omits the query from the log, since the query may hold credentials.
+func (s *reportLogger) check(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	var report envoy.Report
 	if err := json.Unmarshal(r.settings, &report); err != nil {
 		return nil, err
@@ -55,13 +55,13 @@ func (s *reports) check(_ context.Context, r *request) (*authv3.CheckResponse, e
 	return allow(&authv3.OkHttpResponse{}), nil
 }
 
-func (s *reports) mayLog(policy string) bool {
+func (s *reportLogger) mayLog(policy string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	allowance, ok := s.allowances.Get(policy)
+	allowance, ok := s.limiters.Get(policy)
 	if !ok {
 		allowance = rate.NewLimiter(1, reportBurst)
-		s.allowances.Add(policy, allowance)
+		s.limiters.Add(policy, allowance)
 	}
 	return allowance.(*rate.Limiter).AllowN(s.now(), 1)
 }

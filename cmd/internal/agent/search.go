@@ -22,15 +22,15 @@ import (
 const (
 	// connectTimeout is how long one replica may take to accept a connection.
 	connectTimeout = 3 * time.Second
-	// headStart is how long the agent waits for one replica before it also tries the next. Requests wait for credentials
-	// meanwhile, so a silent replica must not hold up the search.
-	headStart = 250 * time.Millisecond
-	// lookupTimeout is how long DNS may take to answer for a host whose addresses are known.
+	// dialStagger is how long the agent waits for one replica before it also tries the next. Requests wait for
+	// credentials in the meantime, so an unresponsive replica must not delay the search.
+	dialStagger = 250 * time.Millisecond
+	// lookupTimeout limits the DNS lookup of a host that was resolved before.
 	lookupTimeout = 500 * time.Millisecond
 )
 
-// link is a stream that a replica has accepted.
-type link struct {
+// replicaStream is an SDS stream that a replica has accepted.
+type replicaStream struct {
 	address string
 	conn    *grpc.ClientConn
 	stream  secretv3.SecretDiscoveryService_DeltaSecretsClient
@@ -39,34 +39,36 @@ type link struct {
 
 // resolver finds the addresses of the replicas.
 type resolver struct {
-	lookup func(ctx context.Context, host string) ([]string, error)
-	known  map[string][]string // the last answer for each host
+	lookup  func(ctx context.Context, host string) ([]string, error)
+	lastIPs map[string][]string // the last DNS result for each host
 }
 
-// ipsOf returns the addresses of a host. A lost node may take a DNS server along, so it does not wait long for a host
-// that it has resolved before.
-func (r *resolver) ipsOf(ctx context.Context, host string) []string {
-	if len(r.known[host]) > 0 {
+// lookupIPs returns the IP addresses of a host. A node failure may also take down a DNS server, so for a host that was
+// resolved before, lookupIPs waits only briefly and then uses the previous result.
+func (r *resolver) lookupIPs(ctx context.Context, host string) []string {
+	if len(r.lastIPs[host]) > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, lookupTimeout)
 		defer cancel()
 	}
 	ips, err := r.lookup(ctx, host)
-	if err != nil { // The next lookup may take its time, or a slow server would never correct these.
-		ips = r.known[host]
-		delete(r.known, host)
+	// Use the previous result only once. The next lookup then has no short timeout, so that even a slow DNS server can
+	// correct the addresses.
+	if err != nil {
+		ips = r.lastIPs[host]
+		delete(r.lastIPs, host)
 		return ips
 	}
-	r.known[host] = ips
+	r.lastIPs[host] = ips
 	return ips
 }
 
-// resolve returns all addresses of the replicas, in random order but with last at the end. A name that cannot be
-// resolved stays, so that the attempt to connect reports why.
+// resolve returns the addresses of all replicas in random order, but puts the address last at the end. It keeps a name
+// that cannot be resolved, so that the connection attempt reports the error.
 func (r *resolver) resolve(ctx context.Context, addresses []string, last string) (out []string) {
 	for _, address := range addresses {
 		host, port, _ := net.SplitHostPort(address)
-		ips := r.ipsOf(ctx, host)
+		ips := r.lookupIPs(ctx, host)
 		if len(ips) == 0 {
 			out = append(out, address)
 		}
@@ -74,7 +76,9 @@ func (r *resolver) resolve(ctx context.Context, addresses []string, last string)
 			out = append(out, net.JoinHostPort(ip, port))
 		}
 	}
-	if len(out) == 1 { // It may be a load balancer, which sends one connection to a silent replica, and the next not.
+	// A single address may be a load balancer. If one connection reaches an unresponsive replica, the next may reach a
+	// healthy replica.
+	if len(out) == 1 {
 		return slices.Repeat(out, 3)
 	}
 	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
@@ -84,17 +88,17 @@ func (r *resolver) resolve(ctx context.Context, addresses []string, last string)
 	return out
 }
 
-// candidate is a connection to a replica that was not asked yet.
-type candidate struct {
-	open  func() (*link, error) // asks it to accept the agent, and closes the connection if it does not
+// candidateConn is a connection to a replica on which no stream is open yet.
+type candidateConn struct {
+	open  func() (*replicaStream, error) // opens the stream; closes the connection if the replica refuses
 	close func()
 }
 
-// search tries each address once, and returns the first link. If there is none, it prefers the error of a replica that
-// has refused the agent. It connects to several at once, but asks one at a time: two addresses may lead to one replica,
-// which keeps only the last stream.
-func search(addresses []string, connect func(address string) candidate) (_ *link, err error) {
-	candidates, over := make(chan candidate), make(chan struct{})
+// findReplica tries each address once, and returns the first stream that a replica accepts. If all attempts fail, it
+// prefers to return the error of a replica that refused the agent. It dials several addresses concurrently, but opens
+// one stream at a time: two addresses may lead to the same replica, which keeps only the newest stream.
+func findReplica(addresses []string, connect func(address string) candidateConn) (_ *replicaStream, err error) {
+	candidates, over := make(chan candidateConn), make(chan struct{})
 	defer close(over)
 	try := func(address string) {
 		c := connect(address)
@@ -108,7 +112,7 @@ func search(addresses []string, connect func(address string) candidate) (_ *link
 		var next <-chan time.Time
 		if len(addresses) > 0 {
 			go try(addresses[0])
-			addresses, pending, next = addresses[1:], pending+1, time.After(headStart)
+			addresses, pending, next = addresses[1:], pending+1, time.After(dialStagger)
 		}
 		select {
 		case c := <-candidates:
@@ -126,11 +130,11 @@ func search(addresses []string, connect func(address string) candidate) (_ *link
 	return nil, err
 }
 
-// connect waits until a connection to a replica is made, or has failed.
-func connect(ctx context.Context, c xds.BootstrapConfig, address string) candidate {
+// connect dials a replica, and waits until the connection is ready or has failed.
+func connect(ctx context.Context, c xds.BootstrapConfig, address string) candidateConn {
 	conn, err := dial(c, address)
 	if err != nil {
-		return failed(err)
+		return failedCandidate(err)
 	}
 	limited, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -138,28 +142,31 @@ func connect(ctx context.Context, c xds.BootstrapConfig, address string) candida
 	for s := conn.GetState(); s != connectivity.Ready && s != connectivity.TransientFailure; s = conn.GetState() {
 		if !conn.WaitForStateChange(limited, s) {
 			_ = conn.Close()
-			return failed(fmt.Errorf("connecting to %s: %w", address, limited.Err()))
+			return failedCandidate(fmt.Errorf("connecting to %s: %w", address, limited.Err()))
 		}
 	}
-	return candidate{func() (*link, error) { return open(ctx, conn, address) }, func() { _ = conn.Close() }}
+	return candidateConn{func() (*replicaStream, error) { return openReplicaStream(ctx, conn, address) },
+		func() { _ = conn.Close() }}
 }
 
-// failed returns the candidate of a connection that could not be made.
-func failed(err error) candidate {
-	return candidate{func() (*link, error) { return nil, err }, func() {}}
+// failedCandidate returns a candidateConn whose open function returns err.
+func failedCandidate(err error) candidateConn {
+	return candidateConn{func() (*replicaStream, error) { return nil, err }, func() {}}
 }
 
-// open implements candidate.open. If the connection has failed, it returns the reason.
-func open(ctx context.Context, conn *grpc.ClientConn, address string) (_ *link, err error) {
+// openReplicaStream implements candidateConn.open. If the connection has failed, it returns the reason.
+func openReplicaStream(ctx context.Context, conn *grpc.ClientConn, address string) (_ *replicaStream, err error) {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &link{address: address, conn: conn, close: func() { cancel(); _ = conn.Close() }}
+	l := &replicaStream{address: address, conn: conn, close: func() { cancel(); _ = conn.Close() }}
 	slow := time.AfterFunc(connectTimeout, cancel)
 	defer slow.Stop()
 	if l.stream, err = secretv3.NewSecretDiscoveryServiceClient(conn).DeltaSecrets(ctx); err != nil {
 		l.close()
 		return nil, fmt.Errorf("connecting to %s: %w", address, err)
 	}
-	if header, _ := l.stream.Header(); header == nil { // It is refused: do not send all versions to each wrong replica.
+	// No header means that the replica refused the stream. Checking first avoids sending all resource versions to each
+	// replica that refuses.
+	if header, _ := l.stream.Header(); header == nil {
 		defer l.close()
 		_, err := l.stream.Recv()
 		return nil, fmt.Errorf("%s: %w", address, err)

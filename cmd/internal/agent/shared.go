@@ -6,24 +6,25 @@ import (
 	"k8s.io/utils/lru"
 )
 
-// sharedCache is a bounded cache that the policies of all namespaces use. When it is full, the namespace with the most
-// entries loses its least recently used one, so no tenant can take another's share. It is not safe for concurrent use.
+// sharedCache is a bounded cache that the policies of all namespaces share. When it is full, it evicts the least
+// recently used entry of the namespace with the most entries, so that no tenant can take another tenant's share. It is
+// not safe for concurrent use.
 type sharedCache[T any] struct {
-	room        int // for further entries
+	freeSlots   int // number of entries that still fit
 	byNamespace map[string]*lru.Cache
 }
 
 func newSharedCache[T any](size int) *sharedCache[T] {
-	return &sharedCache[T]{room: size, byNamespace: map[string]*lru.Cache{}}
+	return &sharedCache[T]{freeSlots: size, byNamespace: map[string]*lru.Cache{}}
 }
 
-// namespaceOf takes NAMESPACE/NAME.
+// namespaceOf returns the namespace of a policy name of the form NAMESPACE/NAME.
 func namespaceOf(policy string) string {
 	namespace, _, _ := strings.Cut(policy, "/")
 	return namespace
 }
 
-// get returns the entry that a policy's namespace has for a key, or nil.
+// get returns the entry for key in the policy's namespace, or nil.
 func (c *sharedCache[T]) get(policy, key string) *T {
 	own := c.byNamespace[namespaceOf(policy)]
 	if own == nil {
@@ -36,7 +37,7 @@ func (c *sharedCache[T]) get(policy, key string) *T {
 
 func (c *sharedCache[T]) put(policy, key string, entry *T) {
 	c.remove(policy, key)
-	if c.room == 0 {
+	if c.freeSlots == 0 {
 		c.evict()
 	}
 	namespace := namespaceOf(policy)
@@ -44,7 +45,7 @@ func (c *sharedCache[T]) put(policy, key string, entry *T) {
 		c.byNamespace[namespace] = lru.New(0)
 	}
 	c.byNamespace[namespace].Add(key, entry)
-	c.room--
+	c.freeSlots--
 }
 
 func (c *sharedCache[T]) remove(policy, key string) {
@@ -65,9 +66,9 @@ func (c *sharedCache[T]) evict() {
 	c.release(largest)
 }
 
-// release accounts for an entry that a namespace has lost.
+// release updates the bookkeeping after an entry was removed from a namespace.
 func (c *sharedCache[T]) release(namespace string) {
-	c.room++
+	c.freeSlots++
 	if c.byNamespace[namespace].Len() == 0 {
 		delete(c.byNamespace, namespace)
 	}

@@ -16,7 +16,7 @@ func (m slots) WriteAt(p []byte, at int64) (int, error) { return copy(m[at:], p)
 
 // answer returns what a worker finds for a ticket, "" = nothing.
 func (m slots) answer(number int, ticket string) string {
-	answer, found := strings.CutPrefix(string(m[ticketsAt+number*slotBytes:][:slotBytes]), ticket)
+	answer, found := strings.CutPrefix(string(m[ticketsOffset+number*slotBytes:][:slotBytes]), ticket)
 	if !found {
 		return ""
 	}
@@ -31,8 +31,8 @@ func TestRandomTickets(t *testing.T) {
 		ticket, answer string
 		by             *secret
 	}
-	random, memory := rand.New(rand.NewPCG(1, 0)), make(slots, bucketsAt)
-	c := &Credentials{tickets: tickets{memory, map[uint16]holder{}}}
+	random, memory := rand.New(rand.NewPCG(1, 0)), make(slots, bucketsOffset)
+	c := &Credentials{cache: authCache{memory, map[uint16]authCacheEntry{}}}
 	var versions []*secret
 	var all []granted
 	live := 0
@@ -45,7 +45,7 @@ func TestRandomTickets(t *testing.T) {
 			by: versions[max(0, len(versions)-1-random.IntN(4))]}
 		user := strings.Repeat("u", 1+random.IntN(100))
 		g.ticket, g.answer = fmt.Sprintf("%04x%028x", g.slot, i), "authorization\x00"+user
-		c.tickets.grant(g.by, g.ticket, "authorization", user)
+		c.cache.add(g.by, g.ticket, "authorization", user)
 		all = append(all, g)
 		if memory.answer(g.slot, g.ticket) != "" {
 			live++
@@ -56,7 +56,7 @@ func TestRandomTickets(t *testing.T) {
 			}
 		}
 	}
-	c.tickets.close()
+	c.cache.close()
 	for _, g := range all {
 		if memory.answer(g.slot, g.ticket) != "" {
 			t.Errorf("ticket %s outlasts the agent", g.ticket)
@@ -71,9 +71,9 @@ func TestWhatGetsNoTicket(t *testing.T) {
 	valid := strings.Repeat("0", ticketBytes)
 	for _, c := range [][2]string{{"", "ann"}, {"00", "ann"}, {valid + "00", "ann"}, {valid[1:] + "x", "ann"},
 		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"}, {valid, strings.Repeat("u", slotBytes-ticketBytes-1)}} {
-		all := tickets{make(slots, ticketsAt+slotBytes), map[uint16]holder{}}
-		all.grant(&secret{}, c[0], "", c[1])
-		if len(all.holders) > 0 {
+		all := authCache{make(slots, ticketsOffset+slotBytes), map[uint16]authCacheEntry{}}
+		all.add(&secret{}, c[0], "", c[1])
+		if len(all.entries) > 0 {
 			t.Errorf("ticket %q is granted to %q", c[0], c[1])
 		}
 	}

@@ -18,31 +18,31 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// answerQuestions tells a replica about Envoy's traffic whenever it asks, until ctx ends. A replica of an earlier
-// release refuses the stream.
-func (a *Agent) answerQuestions(ctx context.Context, conn *grpc.ClientConn) {
+// serveTrafficQueries answers a replica's queries about Envoy's traffic until ctx ends. A replica of an earlier release
+// refuses the stream.
+func (a *Agent) serveTrafficQueries(ctx context.Context, conn *grpc.ClientConn) {
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, xds.QuestionsMethod)
 	if err != nil {
 		return
 	}
 	for in := new(wrapperspb.BytesValue); stream.RecvMsg(in) == nil; {
-		var q traffic.Question
+		var q traffic.Query
 		var answer traffic.Answer
 		if json.Unmarshal(in.Value, &q) == nil {
-			answer = a.recent.Answer(q)
+			answer = a.recentTraffic.Answer(q)
 		}
-		body, _ := json.Marshal(answer)            // it has only strings and finite numbers
-		_ = stream.SendMsg(wrapperspb.Bytes(body)) // RecvMsg fails too
+		body, _ := json.Marshal(answer)            // cannot fail: only strings and finite numbers
+		_ = stream.SendMsg(wrapperspb.Bytes(body)) // If this fails, the next RecvMsg fails too.
 	}
 }
 
-// adminTransport connects to the socket of Envoy's admin interface.
+// adminTransport returns a transport that connects to Envoy's admin socket.
 func adminTransport(socket string) http.RoundTripper {
 	connect := func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, socket) }
 	return &http.Transport{DisableKeepAlives: true, DialContext: connect}
 }
 
-// dialSocket connects to a Unix socket, through a link if its path is too long.
+// dialSocket connects to a Unix socket. If the path is too long, it connects through a temporary symlink.
 func dialSocket(ctx context.Context, path string) (net.Conn, error) {
 	if len(path) <= maxSocketPath {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)

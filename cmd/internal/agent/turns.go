@@ -6,39 +6,40 @@ import (
 	"sync"
 )
 
-// maxQueued is the number of passwords of one policy that may wait to be hashed.
-const maxQueued = 64
+// maxQueuedPasswords is the number of passwords per policy that may wait to be hashed.
+const maxQueuedPasswords = 64
 
 var errBusy = errors.New("too many passwords of this policy are waiting to be checked")
 
-// turns shares the CPU time for hashing passwords. Namespaces take turns, and so do the policies within one, so a flood
-// delays a password of another namespace by one hash.
-type turns struct {
-	cores chan struct{} // holds a token for each hash that runs
+// hashScheduler shares the CPU time for password hashing fairly. Namespaces take turns, as do the policies within a
+// namespace, so a flood of requests delays a password of another namespace by only one hash.
+type hashScheduler struct {
+	cpuTokens chan struct{} // holds one token per running hash
 
 	mu     sync.Mutex
-	queues map[string]*queue // by policy or namespace; only those in use
+	queues map[string]*hashQueue // keyed by policy or namespace; holds only the queues in use
 }
 
-type queue struct {
-	turn  chan struct{} // holds a token during a turn. Channels serve those that wait in order
-	users int
+type hashQueue struct {
+	token chan struct{} // full while a caller has its turn; a channel serves blocked senders in order
+	refs  int
 }
 
-func newTurns(cores int) *turns {
-	return &turns{cores: make(chan struct{}, cores), queues: map[string]*queue{}}
+func newHashScheduler(cores int) *hashScheduler {
+	return &hashScheduler{cpuTokens: make(chan struct{}, cores), queues: map[string]*hashQueue{}}
 }
 
-// run calls work in the turn of a secret, unless ctx ends first.
-func (t *turns) run(ctx context.Context, s *secret, work func()) error {
-	policy, waiting := t.join(s.name)
-	defer t.leave(s.name)
-	if waiting > maxQueued {
+// run waits for the turn of the secret's policy and namespace, and then calls work. It returns errBusy if the queue is
+// full or ctx ends first.
+func (t *hashScheduler) run(ctx context.Context, s *secret, work func()) error {
+	policy, waiting := t.joinQueue(s.name)
+	defer t.leaveQueue(s.name)
+	if waiting > maxQueuedPasswords {
 		return errBusy
 	}
-	namespace, _ := t.join(s.namespace())
-	defer t.leave(s.namespace())
-	for _, turn := range []chan struct{}{policy, namespace, t.cores} {
+	namespace, _ := t.joinQueue(s.namespace())
+	defer t.leaveQueue(s.namespace())
+	for _, turn := range []chan struct{}{policy, namespace, t.cpuTokens} {
 		select {
 		case turn <- struct{}{}:
 			defer func() { <-turn }()
@@ -50,24 +51,24 @@ func (t *turns) run(ctx context.Context, s *secret, work func()) error {
 	return nil
 }
 
-func (t *turns) join(key string) (turn chan struct{}, ahead int) {
+func (t *hashScheduler) joinQueue(key string) (turn chan struct{}, ahead int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.queues[key]
 	if q == nil {
-		q = &queue{turn: make(chan struct{}, 1)}
+		q = &hashQueue{token: make(chan struct{}, 1)}
 		t.queues[key] = q
 	}
-	q.users++
-	return q.turn, q.users - 1
+	q.refs++
+	return q.token, q.refs - 1
 }
 
-func (t *turns) leave(key string) {
+func (t *hashScheduler) leaveQueue(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.queues[key]
-	q.users--
-	if q.users == 0 {
+	q.refs--
+	if q.refs == 0 {
 		delete(t.queues, key)
 	}
 }

@@ -1,6 +1,6 @@
-// Package backup reads and writes backups. A backup is a tar archive with a store and the keys of its group. Replicas
-// send and receive that archive over TLS. In a file it is compressed, and encrypted with age, because routes can
-// contain credentials too. "The backup format" in deploy/docs/internals.md describes the format.
+// Package backup reads and writes backups. A backup is a tar archive that holds a store and the keys of its replica
+// group. Replicas send and receive the archive over TLS. A backup file is also compressed and encrypted with age,
+// because routes can contain credentials too. "The backup format" in deploy/docs/internals.md describes the format.
 package backup
 
 import (
@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// formatVersion is the version of the archive's layout. The store in it has its own.
+// formatVersion is the version of the archive layout. The store inside the archive is versioned separately.
 const formatVersion = 1
 
 // The members of an archive, in their order. The manifest comes first in all versions.
@@ -27,14 +27,14 @@ const (
 )
 
 // Size limits in bytes: for the store, and for each other member.
-const maxStore, maxSmall = 8 << 30, 4 << 20
+const maxStoreSize, maxMetadataSize = 8 << 30, 4 << 20
 
-// Reasons why a backup is refused.
+// Errors that say why a backup is rejected.
 var (
-	ErrDamaged = errors.New("the backup is truncated or altered")
-	ErrForeign = errors.New("this is not a backup of Fleetgate")
-	ErrNewer   = errors.New("the backup was written by a newer version")
-	ErrLocked  = errors.New("the passphrase or identity does not decrypt the backup")
+	ErrDamaged     = errors.New("the backup is truncated or altered")
+	ErrNotBackup   = errors.New("this is not a backup of Fleetgate")
+	ErrNewerFormat = errors.New("the backup was written by a newer version")
+	ErrWrongKey    = errors.New("the passphrase or identity does not decrypt the backup")
 )
 
 // Header is everything in a backup except the store.
@@ -52,16 +52,16 @@ type manifest struct {
 
 const manifestKind = "FleetgateBackup"
 
-// Write writes an archive with a store's file of the given size.
+// Write writes an archive that contains the header and a store file of the given size.
 func Write(w io.Writer, h Header, store io.Reader, size int64) error {
-	if size > maxStore {
-		return fmt.Errorf("the store has %d MiB, and a backup holds at most %d", size>>20, maxStore>>20)
+	if size > maxStoreSize {
+		return fmt.Errorf("the store has %d MiB, and a backup holds at most %d", size>>20, maxStoreSize>>20)
 	}
 	out := &writer{tar: tar.NewWriter(w), time: h.Created}
 	out.addJSON(manifestFile, manifest{manifestKind, formatVersion, h})
 	out.addJSON(keysFile, h.Keys)
 	out.add(storeFile, store, size)
-	sums := bytes.Clone(out.sums)
+	sums := bytes.Clone(out.checksums)
 	out.add(sumsFile, bytes.NewReader(sums), int64(len(sums)))
 	if out.err != nil {
 		return out.err
@@ -71,10 +71,10 @@ func Write(w io.Writer, h Header, store io.Reader, size int64) error {
 
 // writer adds members to an archive until the first error.
 type writer struct {
-	tar  *tar.Writer
-	time time.Time
-	sums []byte
-	err  error
+	tar       *tar.Writer
+	time      time.Time
+	checksums []byte
+	err       error
 }
 
 func (w *writer) addJSON(name string, v any) {
@@ -93,28 +93,28 @@ func (w *writer) add(name string, content io.Reader, size int64) {
 	}
 	sum := sha256.New()
 	_, w.err = io.CopyN(io.MultiWriter(w.tar, sum), content, size)
-	w.sums = appendSum(w.sums, sum.Sum(nil), name)
+	w.checksums = appendSum(w.checksums, sum.Sum(nil), name)
 }
 
-// appendSum appends a line as sha256sum prints it.
+// appendSum appends a checksum line in the format of sha256sum.
 func appendSum(sums, sum []byte, name string) []byte { return fmt.Appendf(sums, "%x  %s\n", sum, name) }
 
-// Read reads an archive to its end. It passes the store's file to use, which must read all of it. What use has read is
-// verified only if Read returns nil.
+// Read reads an archive to its end. It passes the store file to the callback use, which must read the whole file. The
+// data that the callback has read is verified only if Read returns nil.
 func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) error {
-	r = source{r}
+	r = damageReader{r}
 	in := &reader{tar: tar.NewReader(r)}
-	h, err := in.header()
+	h, err := in.readHeader()
 	if err != nil {
 		return err
 	}
-	if err := in.next(storeFile, maxStore, func(store io.Reader, size int64) error {
+	if err := in.readMember(storeFile, maxStoreSize, func(store io.Reader, size int64) error {
 		return use(h, store, size)
 	}); err != nil {
 		return err
 	}
-	want := in.sums
-	got, err := in.small(sumsFile)
+	want := in.checksums
+	got, err := in.readMetadata(sumsFile)
 	if err != nil {
 		return err
 	}
@@ -124,87 +124,90 @@ func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) er
 	if _, err := in.tar.Next(); err == nil {
 		return fmt.Errorf("%w: it continues after its checksums", ErrDamaged)
 	} else if !errors.Is(err, io.EOF) {
-		return damaged(err)
+		return wrapDamaged(err)
 	}
-	_, err = io.CopyN(io.Discard, r, maxSmall) // compression and encryption verify their ends only now
+	_, err = io.CopyN(io.Discard, r, maxMetadataSize) // gzip and age verify their trailers only at EOF.
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
 	return errors.Join(ErrDamaged, err)
 }
 
-// reader reads the members of an archive in their order. It never uses a name from the archive.
+// reader reads the members of an archive in order. It never uses a file name from the archive as a path.
 type reader struct {
-	tar  *tar.Reader
-	sums []byte
+	tar       *tar.Reader
+	checksums []byte
 }
 
-func (r *reader) header() (Header, error) {
+func (r *reader) readHeader() (Header, error) {
 	var m manifest
-	raw, err := r.small(manifestFile)
+	raw, err := r.readMetadata(manifestFile)
 	switch {
-	case errors.Is(err, tar.ErrHeader), errors.Is(err, errUnexpected):
-		return m.Header, ErrForeign
+	case errors.Is(err, tar.ErrHeader), errors.Is(err, errUnexpectedMember):
+		return m.Header, ErrNotBackup
 	case err != nil:
 		return m.Header, err
 	}
-	malformed := json.Unmarshal(raw, &m) // a newer format may use other types
+	malformed := json.Unmarshal(raw, &m) // Check this error last: a newer format may use other types.
 	switch {
 	case m.Kind != manifestKind:
-		return m.Header, ErrForeign
+		return m.Header, ErrNotBackup
 	case m.Format > formatVersion:
 		return m.Header, fmt.Errorf("%w (format %d, this build supports %d): use version %q, or a newer one",
-			ErrNewer, m.Format, formatVersion, m.Version)
+			ErrNewerFormat, m.Format, formatVersion, m.Version)
 	case malformed != nil || m.Format < 1:
 		return m.Header, fmt.Errorf("%w: %s is malformed", ErrDamaged, manifestFile)
 	}
-	if raw, err = r.small(keysFile); err != nil {
+	if raw, err = r.readMetadata(keysFile); err != nil {
 		return m.Header, err
 	}
-	if json.Unmarshal(raw, &m.Keys) != nil || !validNames(m.Keys) { // the error may quote a key
+	// The JSON error is dropped, because it may quote a key.
+	if json.Unmarshal(raw, &m.Keys) != nil || !hasValidNames(m.Keys) {
 		return m.Header, fmt.Errorf("%w: %s is malformed", ErrDamaged, keysFile)
 	}
 	return m.Header, nil
 }
 
-var errUnexpected = errors.New("unexpected member")
+var errUnexpectedMember = errors.New("unexpected member")
 
-// next passes the next member to use, if it is a file with the given name and at most limit bytes.
-func (r *reader) next(name string, limit int64, use func(content io.Reader, size int64) error) error {
+// readMember passes the next member to the callback use. It fails unless the member is a regular file with the given
+// name and at most limit bytes.
+func (r *reader) readMember(name string, limit int64, use func(content io.Reader, size int64) error) error {
 	h, err := r.tar.Next()
 	if err != nil {
-		return damaged(err)
+		return wrapDamaged(err)
 	}
 	if h.Name != name || h.Typeflag != tar.TypeReg || h.Size > limit {
-		return damaged(fmt.Errorf("%w %q of %d bytes in place of %s", errUnexpected, h.Name, h.Size, name))
+		return wrapDamaged(fmt.Errorf("%w %q of %d bytes in place of %s", errUnexpectedMember, h.Name, h.Size, name))
 	}
 	sum := sha256.New()
-	err = use(io.TeeReader(source{r.tar}, sum), h.Size)
-	r.sums = appendSum(r.sums, sum.Sum(nil), name)
+	err = use(io.TeeReader(damageReader{r.tar}, sum), h.Size)
+	r.checksums = appendSum(r.checksums, sum.Sum(nil), name)
 	return err
 }
 
-func (r *reader) small(name string) (b []byte, err error) {
-	err = r.next(name, maxSmall, func(content io.Reader, _ int64) (err error) {
+func (r *reader) readMetadata(name string) (b []byte, err error) {
+	err = r.readMember(name, maxMetadataSize, func(content io.Reader, _ int64) (err error) {
 		b, err = io.ReadAll(content)
 		return err
 	})
 	return b, err
 }
 
-// source turns read errors into ErrDamaged, so that they differ from those of the destination of a copy.
-type source struct{ io.Reader }
+// damageReader wraps read errors in ErrDamaged, so that the caller of io.Copy can tell them from write errors.
+type damageReader struct{ io.Reader }
 
-func (s source) Read(p []byte) (int, error) {
+func (s damageReader) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
 	if err != nil && err != io.EOF {
-		err = damaged(err)
+		err = wrapDamaged(err)
 	}
 	return n, err
 }
 
-// damaged returns the error for a backup that cannot be read. Errors of the operating system say nothing about it.
-func damaged(err error) error {
+// wrapDamaged wraps err in ErrDamaged. It returns operating system errors unchanged, because they do not mean that the
+// backup is damaged.
+func wrapDamaged(err error) error {
 	if errors.Is(err, ErrDamaged) || errors.As(err, new(*fs.PathError)) {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// Backup is an unpacked backup. Its store is in a temporary file without a name, so that nothing is left of it however
-// the process ends.
+// Backup is an unpacked backup. Its store is in an unlinked temporary file, so nothing is left behind however the
+// process ends.
 type Backup struct {
 	Header
 	Summary store.Summary // set only by Open
@@ -32,7 +32,7 @@ func newBackup() (*Backup, error) {
 	return &Backup{file: f}, nil
 }
 
-// Take copies an open store as of one index. The copy keeps a slow reader from holding a transaction open.
+// Take copies an open store at a single Raft index. Copying keeps a slow reader from holding a transaction open.
 func Take(db *store.Store) (*Backup, error) {
 	b, err := newBackup()
 	if err != nil {
@@ -43,7 +43,7 @@ func Take(db *store.Store) (*Backup, error) {
 		err = w.Flush()
 	}
 	if err == nil {
-		b.size, err = b.file.Seek(-sha256.Size, io.SeekEnd) // the archive has checksums of its own
+		b.size, err = b.file.Seek(-sha256.Size, io.SeekEnd) // Drop the snapshot's checksum: the archive has its own.
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -51,7 +51,7 @@ func Take(db *store.Store) (*Backup, error) {
 	return b, nil
 }
 
-// Open unpacks an archive, and verifies it and every value of its store.
+// Open unpacks an archive, and verifies the archive and every value in its store.
 func Open(archive io.Reader) (*Backup, error) {
 	b, err := newBackup()
 	if err != nil {
@@ -66,7 +66,7 @@ func Open(archive io.Reader) (*Backup, error) {
 		b.Summary, err = store.Inspect(b.file)
 	}
 	if err == nil && b.Summary.Group == "" {
-		err = fmt.Errorf("%w: its store belongs to no group", ErrForeign)
+		err = fmt.Errorf("%w: its store belongs to no group", ErrNotBackup)
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())

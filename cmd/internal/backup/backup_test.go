@@ -61,15 +61,15 @@ func TestFormat1OpensWhole(t *testing.T) {
 }
 
 // keyPair returns a Lock and its Key, read from files as age-keygen writes them.
-func keyPair(t *testing.T) (Lock, Key) {
+func keyPair(t *testing.T) (Encrypter, Key) {
 	id, file := must(age.GenerateX25519Identity()), filepath.Join(t.TempDir(), "identity")
 	if err := os.WriteFile(file, []byte("# a comment\n"+id.String()+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return must(NewLock("", []string{id.Recipient().String()}, "")), must(NewKey("", file))
+	return must(NewEncrypter("", []string{id.Recipient().String()}, "")), must(NewKey("", file))
 }
 
-func encrypted(t *testing.T, l Lock, write func(io.Writer) error) []byte {
+func encrypted(t *testing.T, l Encrypter, write func(io.Writer) error) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	if err := l.Encrypt(&out, write); err != nil {
@@ -94,23 +94,23 @@ func TestFileIsRefused(t *testing.T) {
 		}
 	}
 	for at := 0; at < len(file); at += min(1+at/4, max(1, (len(file)-at)/2)) { // dense at both ends
-		refuses("truncated", key, file[:at], ErrDamaged, ErrForeign)
+		refuses("truncated", key, file[:at], ErrDamaged, ErrNotBackup)
 		altered := bytes.Clone(file)
 		altered[at] ^= 1
-		refuses("altered", key, altered, ErrDamaged, ErrForeign, ErrLocked) // the header holds the wrapped key
+		refuses("altered", key, altered, ErrDamaged, ErrNotBackup, ErrWrongKey) // the header holds the wrapped key
 	}
 	refuses("extended", key, append(bytes.Clone(file), 0), ErrDamaged)
 	_, other := keyPair(t)
-	refuses("another identity", other, file, ErrLocked)
-	refuses("a passphrase for an identity", must(NewKey("testdata/passphrase", "")), file, ErrLocked)
+	refuses("another identity", other, file, ErrWrongKey)
+	refuses("a passphrase for an identity", must(NewKey("testdata/passphrase", "")), file, ErrWrongKey)
 	refuses("another passphrase", must(NewKey("backup_test.go", "")), must(os.ReadFile("testdata/format1.backup")),
-		ErrLocked)
-	refuses("a bare store", key, must(io.ReadAll(b.Store())), ErrForeign)
+		ErrWrongKey)
+	refuses("a bare store", key, must(io.ReadAll(b.Store())), ErrNotBackup)
 	var text bytes.Buffer
 	w := must(age.Encrypt(&text, lock.recipients...))
 	io.WriteString(w, "the file of another program")
 	w.Close()
-	refuses("another file of age", key, text.Bytes(), ErrForeign)
+	refuses("another file of age", key, text.Bytes(), ErrNotBackup)
 
 	var unfinished bytes.Buffer
 	fails := func(w io.Writer) error { return errors.Join(b.Archive(w), io.ErrClosedPipe) }
@@ -151,9 +151,9 @@ func TestArchiveIsRefused(t *testing.T) {
 		want   error
 		says   string
 	}{
-		"another archive":  {func(m []member) []member { return m[2:] }, ErrForeign, ""},
-		"another manifest": {set(0, `{"kind":"Other","format":1}`), ErrForeign, ""},
-		"a newer format":   {set(0, `{"kind":"FleetgateBackup","format":2,"created":7}`), ErrNewer, "format 2"},
+		"another archive":  {func(m []member) []member { return m[2:] }, ErrNotBackup, ""},
+		"another manifest": {set(0, `{"kind":"Other","format":1}`), ErrNotBackup, ""},
+		"a newer format":   {set(0, `{"kind":"FleetgateBackup","format":2,"created":7}`), ErrNewerFormat, "format 2"},
 		"no format":        {set(0, `{"kind":"FleetgateBackup"}`), ErrDamaged, "malformed"},
 		"a key's path":     {set(1, `{"../key":"AA=="}`), ErrDamaged, "malformed"},
 		"other keys":       {set(1, `{}`), ErrDamaged, "checksums"},
@@ -188,7 +188,7 @@ func TestStoreIsRefused(t *testing.T) {
 	b.file.WriteAt(bytes.ReplaceAll(must(io.ReadAll(b.Store())), []byte("nginx-route"), []byte("nginx-rOute")), 0)
 	db := must(store.Open(t.TempDir(), store.Options{}))
 	defer db.Close()
-	for b, want := range map[*Backup]error{b: store.ErrCorrupt, must(Take(db)): ErrForeign} {
+	for b, want := range map[*Backup]error{b: store.ErrCorrupt, must(Take(db)): ErrNotBackup} {
 		var archive bytes.Buffer
 		if err := errors.Join(b.Archive(&archive), b.Close()); err != nil {
 			t.Fatal(err)

@@ -15,49 +15,51 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// magic is the beginning of every file that age has encrypted.
-const magic = "age-encryption.org/"
+// ageMagic is the prefix of every file that is encrypted with age.
+const ageMagic = "age-encryption.org/"
 
-// IsEncrypted reports whether the input begins as the file of a backup does. It consumes nothing.
+// IsEncrypted reports whether the input starts like an encrypted backup file. It consumes no input.
 func IsEncrypted(r *bufio.Reader) bool {
-	begin, _ := r.Peek(len(magic))
-	return string(begin) == magic
+	begin, _ := r.Peek(len(ageMagic))
+	return string(begin) == ageMagic
 }
 
-// Lock is what a backup is encrypted for.
-type Lock struct{ recipients []age.Recipient }
+// Encrypter encrypts backups for a passphrase or for age recipients.
+type Encrypter struct{ recipients []age.Recipient }
 
-// NewLock returns the Lock for the passphrase in a file, or for public keys of age, which may also be in a file.
-func NewLock(passphraseFile string, recipients []string, recipientsFile string) (Lock, error) {
+// NewEncrypter returns an Encrypter for the passphrase in a file, or for age public keys, which are given directly or
+// in a file.
+func NewEncrypter(passphraseFile string, recipients []string, recipientsFile string) (Encrypter, error) {
 	if (passphraseFile != "") == (len(recipients) > 0 || recipientsFile != "") {
-		return Lock{}, errors.New("a backup is always encrypted: set either --passphrase-file, or --recipient or " +
-			"--recipients-file")
+		return Encrypter{}, errors.New("a backup is always encrypted: set either --passphrase-file, " +
+			"or --recipient or --recipients-file")
 	}
 	if passphraseFile != "" {
 		passphrase, err := readPassphrase(passphraseFile)
 		if err != nil {
-			return Lock{}, err
+			return Encrypter{}, err
 		}
 		r, err := age.NewScryptRecipient(passphrase)
-		return Lock{[]age.Recipient{r}}, err
+		return Encrypter{[]age.Recipient{r}}, err
 	}
 	text := strings.Join(recipients, "\n")
 	if recipientsFile != "" {
 		more, err := readText(recipientsFile)
 		if err != nil {
-			return Lock{}, fmt.Errorf("--recipients-file: %w", err)
+			return Encrypter{}, fmt.Errorf("--recipients-file: %w", err)
 		}
 		text += "\n" + string(more)
 	}
 	parsed, err := age.ParseRecipients(strings.NewReader(text))
-	if err != nil { // it may quote a private key that was given by mistake
-		return Lock{}, errors.New("each recipient must be a public key of age, which begins with age1")
+	if err != nil { // The error is dropped, because it may quote a private key that was given by mistake.
+		return Encrypter{}, errors.New("each recipient must be a public key of age, which begins with age1")
 	}
-	return Lock{parsed}, nil
+	return Encrypter{parsed}, nil
 }
 
-// Encrypt compresses and encrypts what write writes. If write fails, the output lacks its end, and is never accepted.
-func (l Lock) Encrypt(w io.Writer, write func(io.Writer) error) error {
+// Encrypt compresses and encrypts the output of write into w. If write fails, the output stays truncated, so it is
+// never accepted as a backup.
+func (l Encrypter) Encrypt(w io.Writer, write func(io.Writer) error) error {
 	encrypted, err := age.Encrypt(w, l.recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypting the backup: %w", err)
@@ -78,10 +80,10 @@ func (l Lock) Encrypt(w io.Writer, write func(io.Writer) error) error {
 // Key decrypts backups.
 type Key struct{ identities []age.Identity }
 
-// maxWorkFactor limits the memory that a file can demand for its passphrase to 1 GiB. age itself uses 18.
+// maxWorkFactor limits the scrypt memory that a file can demand to 1 GiB. The default work factor of age is 18.
 const maxWorkFactor = 20
 
-// NewKey returns the Key for the passphrase in a file, or for a file with private keys of age.
+// NewKey returns the Key for a passphrase file or for an age identity file.
 func NewKey(passphraseFile, identityFile string) (Key, error) {
 	if (passphraseFile != "") == (identityFile != "") {
 		return Key{}, errors.New("a backup is encrypted: set either --passphrase-file or --identity-file")
@@ -103,38 +105,38 @@ func NewKey(passphraseFile, identityFile string) (Key, error) {
 		return Key{}, fmt.Errorf("--identity-file: %w", err)
 	}
 	parsed, err := age.ParseIdentities(bytes.NewReader(text))
-	if err != nil { // it may quote the file
+	if err != nil { // The error is dropped, because it may quote the file.
 		return Key{}, fmt.Errorf("--identity-file %s must hold private keys as age-keygen writes them", identityFile)
 	}
 	return Key{parsed}, nil
 }
 
-// Decrypt returns the archive in the file of a backup.
+// Decrypt decrypts and decompresses a backup file, and returns the archive.
 func (k Key) Decrypt(r *bufio.Reader) (io.Reader, error) {
 	if _, err := r.Peek(1); err != nil {
-		return nil, damaged(err)
+		return nil, wrapDamaged(err)
 	}
 	if !IsEncrypted(r) {
-		return nil, ErrForeign
+		return nil, ErrNotBackup
 	}
 	plain, err := age.Decrypt(r, k.identities...)
 	if errors.As(err, new(*age.NoIdentityMatchError)) {
-		return nil, ErrLocked
+		return nil, ErrWrongKey
 	}
 	if err != nil {
-		return nil, damaged(err)
+		return nil, wrapDamaged(err)
 	}
 	archive, err := gzip.NewReader(plain)
 	if errors.Is(err, gzip.ErrHeader) {
-		return nil, ErrForeign
+		return nil, ErrNotBackup
 	}
 	if err != nil {
-		return nil, damaged(err)
+		return nil, wrapDamaged(err)
 	}
 	return archive, nil
 }
 
-// readPassphrase returns the content of a file without the line end that editors add.
+// readPassphrase returns the content of a file without the trailing newline that editors add.
 func readPassphrase(file string) (string, error) {
 	b, err := readText(file)
 	if err != nil {
@@ -147,7 +149,8 @@ func readPassphrase(file string) (string, error) {
 	return passphrase, nil
 }
 
-// readText reads a file as an editor shows it: without a byte order mark, and converted from UTF-16 if that says so.
+// readText reads a text file and strips any byte order mark. If the mark indicates UTF-16, it converts the text to
+// UTF-8.
 func readText(file string) ([]byte, error) {
 	b, err := os.ReadFile(file)
 	if err == nil {

@@ -14,22 +14,22 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// keyName matches the names of keys: those that a Secret allows, except for hidden files. None is a path.
-var keyName = regexp.MustCompile(`^[-\w][-.\w]{0,252}$`)
+// keyNamePattern matches the key names that a Secret allows, except names of hidden files. It never matches a path.
+var keyNamePattern = regexp.MustCompile(`^[-\w][-.\w]{0,252}$`)
 
-func validNames(keys map[string][]byte) bool {
+func hasValidNames(keys map[string][]byte) bool {
 	for name := range keys {
-		if !keyName.MatchString(name) {
+		if !keyNamePattern.MatchString(name) {
 			return false
 		}
 	}
 	return true
 }
 
-// maxKeys limits the total size of the keys in bytes, as Kubernetes does for a Secret.
-const maxKeys = 1 << 20
+// maxTotalKeySize limits the total size of the keys in bytes, as Kubernetes does for a Secret.
+const maxTotalKeySize = 1 << 20
 
-// KeyFiles returns the files in a directory of keys, without hidden ones, which a mounted Secret has.
+// KeyFiles returns the files in a key directory. It skips hidden files, which exist in a mounted Secret.
 func KeyFiles(dir string) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -40,7 +40,7 @@ func KeyFiles(dir string) (files []string, err error) {
 	return files, err
 }
 
-// ReadKeys returns the content of files by their base names.
+// ReadKeys returns the contents of the files, keyed by base name.
 func ReadKeys(files []string) (map[string][]byte, error) {
 	keys, total := map[string][]byte{}, int64(0)
 	for _, file := range files {
@@ -50,7 +50,7 @@ func ReadKeys(files []string) (map[string][]byte, error) {
 		}
 		name := filepath.Base(file)
 		total += info.Size()
-		if !info.Mode().IsRegular() || !keyName.MatchString(name) || total > maxKeys {
+		if !info.Mode().IsRegular() || !keyNamePattern.MatchString(name) || total > maxTotalKeySize {
 			return nil, fmt.Errorf("%q is not a key: keys are files of at most 1 MiB in all, whose names consist of "+
 				"letters, digits, '-', '_' and '.'", file)
 		}
@@ -64,7 +64,7 @@ func ReadKeys(files []string) (map[string][]byte, error) {
 	return keys, nil
 }
 
-// CheckKeys returns an error if WriteKeys would replace a file that has other content.
+// CheckKeys returns an error if WriteKeys would overwrite a file with different content.
 func CheckKeys(keys map[string][]byte, fileOf func(name string) string) error {
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		old, err := os.ReadFile(fileOf(name))

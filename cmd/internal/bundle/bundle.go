@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bundle collects what a bug report needs into an archive. It is needed most when something is down, so no
-// failure ends the collection: the archive lists what is missing, and why.
+// Package bundle collects diagnostics for a bug report into an archive. A bundle is needed most when something is down,
+// so a failure never stops the collection. Instead, the archive lists the missing files and the reasons.
 package bundle
 
 import (
@@ -23,25 +23,25 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/redact"
 )
 
-// Bundle is the files that were collected. Its methods may be called concurrently.
+// Bundle holds the collected files. Its methods may be called concurrently.
 type Bundle struct {
 	mu      sync.Mutex
 	files   map[string][]byte
 	missing []string
 }
 
-// unsafe matches what must not be in the name of a file. Names come from clusters and replicas.
-var unsafe = regexp.MustCompile(`[^\w.-]|^\.`)
+// unsafeNameChars matches the characters that must not appear in a file name. Names come from clusters and replicas.
+var unsafeNameChars = regexp.MustCompile(`[^\w.-]|^\.`)
 
-// file returns the name of a file, given its directories and its own name.
-func file(parts ...string) string {
+// safePath replaces the unsafe characters in each part, and joins the parts into a path.
+func safePath(parts ...string) string {
 	for i, p := range parts {
-		parts[i] = unsafe.ReplaceAllString(p, "_")
+		parts[i] = unsafeNameChars.ReplaceAllString(p, "_")
 	}
 	return path.Join(parts...)
 }
 
-// add adds a file of text without the secrets that it recognizes, or records why it is missing.
+// add adds a text file, and redacts any secrets that it recognizes. If err is not nil, it records the file as missing.
 func (b *Bundle) add(name string, content []byte, err error) {
 	if err != nil {
 		content = []byte(escape.Line(name + ": " + err.Error()))
@@ -59,7 +59,7 @@ func (b *Bundle) add(name string, content []byte, err error) {
 	}
 }
 
-// AddJSON adds a value as a file, or records why it is missing.
+// AddJSON adds a value as a JSON file. If err is not nil, it records the file as missing.
 func (b *Bundle) AddJSON(name string, value any, err error) {
 	var text []byte
 	if err == nil {
@@ -68,7 +68,7 @@ func (b *Bundle) AddJSON(name string, value any, err error) {
 	b.add(name, append(text, '\n'), err)
 }
 
-// Contents returns the number of files, and a line for each that is missing.
+// Contents returns the number of collected files, and one line for each missing file.
 func (b *Bundle) Contents() (files int, missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

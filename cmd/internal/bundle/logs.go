@@ -18,16 +18,16 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 )
 
-// How much of the end of a log is collected: of a pod, and of a file.
-const logLines, logBytes = 10_000, 2 << 20
+// A bundle holds the last maxLogLines lines of a pod's log, and the last maxLogBytes bytes of a log file.
+const maxLogLines, maxLogBytes = 10_000, 2 << 20
 
-// AddCluster adds the objects of an installation and the logs of its replicas, and returns the names of their pods.
-// Each request may take patience.
-func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, patience time.Duration) (pods []string) {
+// AddCluster adds the Kubernetes objects of an installation and the logs of its replicas. It returns the names of the
+// replicas' pods. The timeout applies to each request.
+func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, timeout time.Duration) (pods []string) {
 	var asking sync.WaitGroup
 	ask := func(request func(context.Context)) {
 		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, patience)
+			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			request(ctx)
 		})
@@ -35,7 +35,7 @@ func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, pati
 	for _, e := range installation.AllEvidence {
 		ask(func(ctx context.Context) {
 			found, err := user.Gather(ctx, e)
-			b.AddJSON(file("kubernetes", e.Name+".json"), found, err)
+			b.AddJSON(safePath("kubernetes", e.Name+".json"), found, err)
 			if err != nil || e != installation.ReplicaPods {
 				return
 			}
@@ -49,7 +49,7 @@ func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, pati
 	return pods
 }
 
-// addLogs adds the log of a pod's first container, and after a restart also that of its previous run.
+// addLogs adds the log of a pod's first container. If the container has restarted, it also adds the previous log.
 func (b *Bundle) addLogs(ctx context.Context, user installation.CLIUser, pod unstructured.Unstructured) {
 	containers, _, _ := unstructured.NestedSlice(pod.Object, "spec", "containers")
 	statuses, _, _ := unstructured.NestedSlice(pod.Object, "status", "containerStatuses")
@@ -58,18 +58,18 @@ func (b *Bundle) addLogs(ctx context.Context, user installation.CLIUser, pod uns
 	}
 	first, _ := containers[0].(map[string]any)
 	name, _ := first["name"].(string)
-	text, err := user.Log(ctx, pod.GetName(), name, false, logLines)
-	b.add(file("logs", pod.GetName()+".log"), text, err)
+	text, err := user.Log(ctx, pod.GetName(), name, false, maxLogLines)
+	b.add(safePath("logs", pod.GetName()+".log"), text, err)
 	for _, s := range statuses {
 		if s, _ := s.(map[string]any); s["name"] == name && s["restartCount"] != int64(0) {
-			text, err := user.Log(ctx, pod.GetName(), name, true, logLines)
-			b.add(file("logs", pod.GetName()+".previous.log"), text, err)
+			text, err := user.Log(ctx, pod.GetName(), name, true, maxLogLines)
+			b.add(safePath("logs", pod.GetName()+".previous.log"), text, err)
 		}
 	}
 }
 
-// AddLocalLogs adds the logs in the state directory of `fleetgate dev`. Access logs stay out, since they have the URLs
-// of requests.
+// AddLocalLogs adds the logs in the state directory of `fleetgate dev`. It skips access logs, since they contain
+// request URLs.
 func (b *Bundle) AddLocalLogs(state string) {
 	if _, err := os.Stat(state); err != nil {
 		b.add("logs", nil, err)
@@ -78,20 +78,20 @@ func (b *Bundle) AddLocalLogs(state string) {
 		names, _ := fs.Glob(os.DirFS(state), pattern) // the pattern is valid
 		for _, name := range names {
 			text, err := tail(filepath.Join(state, name))
-			b.add(file(strings.Split("logs/"+name, "/")...), text, err)
+			b.add(safePath(strings.Split("logs/"+name, "/")...), text, err)
 		}
 	}
 }
 
-// tail returns the whole lines in the last logBytes of a file.
+// tail returns the whole lines in the last maxLogBytes of a file.
 func tail(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	_, short := f.Seek(-logBytes, io.SeekEnd)
-	text, err := io.ReadAll(io.LimitReader(f, logBytes))
+	_, short := f.Seek(-maxLogBytes, io.SeekEnd)
+	text, err := io.ReadAll(io.LimitReader(f, maxLogBytes))
 	if short == nil {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
 	}

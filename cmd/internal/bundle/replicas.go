@@ -16,12 +16,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// replicaPages are the files of each replica, with their pages of the admin port. Profiles have stacks, and no data.
-var replicaPages = map[string]string{"metrics.txt": "/metrics", "hash.json": "/v1/hash",
+// replicaEndpoints maps the files collected from each replica to paths on the admin port. The profiles contain stack
+// traces, but no user data.
+var replicaEndpoints = map[string]string{"metrics.txt": "/metrics", "hash.json": "/v1/hash",
 	"goroutines.txt": "/debug/pprof/goroutine?debug=1", "heap.txt": "/debug/pprof/heap?debug=1"}
 
-// AddReplicas asks all replicas at once about themselves, and then the best informed one about the group. replicas has
-// a client for each, by name. The configuration of at most gateways Gateways is added.
+// AddReplicas collects the state of all replicas concurrently, and then asks the best informed replica about the group.
+// replicas maps each replica's name to a client. gateways limits the number of Gateways whose configuration is added.
 func (b *Bundle) AddReplicas(ctx context.Context, replicas map[string]*client.Client, gateways int) {
 	names := slices.Sorted(maps.Keys(replicas))
 	views := make([]*api.View, len(names))
@@ -45,23 +46,24 @@ func (b *Bundle) AddReplicas(ctx context.Context, replicas map[string]*client.Cl
 	b.addGroup(ctx, replicas[names[best]], gateways)
 }
 
-// addReplica returns the replica's view without objects, nil if it does not answer.
+// addReplica adds the files of one replica. It returns the replica's view without objects, or nil if the replica does
+// not answer.
 func (b *Bundle) addReplica(ctx context.Context, name string, c *client.Client) *api.View {
 	if _, err := c.Get(ctx, c.Servers[0], "/livez"); err != nil {
-		b.add(file("replicas", name), nil, err)
+		b.add(safePath("replicas", name), nil, err)
 		return nil
 	}
 	ready, err := c.Get(ctx, c.Servers[0], "/readyz")
 	if err != nil {
 		ready = []byte(err.Error() + "\n")
 	}
-	b.add(file("replicas", name, "ready.txt"), ready, nil)
-	for to, page := range replicaPages {
+	b.add(safePath("replicas", name, "ready.txt"), ready, nil)
+	for to, page := range replicaEndpoints {
 		body, err := c.Get(ctx, c.Servers[0], page)
-		b.add(file("replicas", name, to), body, err)
+		b.add(safePath("replicas", name, to), body, err)
 	}
 	v, err := c.View(ctx, api.Query{Only: api.NoObjects, OmitLive: true})
-	b.AddJSON(file("replicas", name, "view.json"), v, err)
+	b.AddJSON(safePath("replicas", name, "view.json"), v, err)
 	if err != nil {
 		return nil
 	}
@@ -79,23 +81,24 @@ func (b *Bundle) addGroup(ctx context.Context, c *client.Client, gateways int) {
 	var changes []api.Change
 	err = c.Read(ctx, "/v1/history?"+api.HistoryQuery{Limit: 500}.Encode(), &changes)
 	for i := range changes {
-		changes[i].Differences, changes[i].Details = nil, nil // they quote the values of headers
+		changes[i].Differences, changes[i].Details = nil, nil // These fields quote header values.
 	}
 	b.AddJSON("history.json", changes, err)
 
-	fleets := troubledFirst(problems)
+	fleets := fleetsByProblemCount(problems)
 	for _, fleet := range fleets[:min(gateways, len(fleets))] {
 		var resources []api.EnvoyResource
 		err := c.Read(ctx, "/v1/config?"+api.ConfigQuery{Fleet: fleet}.Encode(), &resources)
-		b.AddJSON(file(strings.Split("gateways/"+fleet+".json", "/")...), resources, err)
+		b.AddJSON(safePath(strings.Split("gateways/"+fleet+".json", "/")...), resources, err)
 	}
 	if len(fleets) > gateways {
 		b.add("gateways", nil, fmt.Errorf("%d more are beyond --gateways", len(fleets)-gateways))
 	}
 }
 
-// troubledFirst returns the names of all fleets, beginning with those whose Gateway, proxies or routes have a problem.
-func troubledFirst(v api.View) (fleets []string) {
+// fleetsByProblemCount returns the names of all fleets. Fleets with the most problems in their Gateway, proxies and
+// routes come first.
+func fleetsByProblemCount(v api.View) (fleets []string) {
 	problems := map[string]int{}
 	for _, g := range v.Gateways {
 		fleet := record.FleetName(g.Cluster, g.Namespace, g.Name)

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// Own is where a container sees its control group.
+// Own is the directory at which a container sees its own cgroup.
 const Own = "/sys/fs/cgroup"
 
-// MemoryLimit returns the memory limit of a control group in bytes, 0 = none.
+// MemoryLimit returns the memory limit of a cgroup in bytes, or 0 if there is no limit.
 func MemoryLimit(cgroup string) int64 {
 	for _, file := range []string{"memory.max", "memory/memory.limit_in_bytes"} { // cgroup v2, v1
 		text, err := os.ReadFile(filepath.Join(cgroup, file))
@@ -29,20 +29,20 @@ func MemoryLimit(cgroup string) int64 {
 	return 0
 }
 
-// Meminfo is where Linux describes the memory of the machine.
-const Meminfo = "/proc/meminfo"
+// MeminfoPath is the file in which Linux reports the machine's memory usage.
+const MeminfoPath = "/proc/meminfo"
 
-// assumed stands in for the available memory of a machine that does not tell.
-const assumed = 4 << 30
+// defaultAvailableMemory is used if the machine does not report its available memory.
+const defaultAvailableMemory = 4 << 30
 
-// Available returns the memory that a machine can give to programs without swapping, in bytes.
-func Available(meminfo string) int64 {
+// AvailableMemory returns the memory that a machine can give to programs without swapping, in bytes.
+func AvailableMemory(meminfo string) int64 {
 	text, _ := os.ReadFile(meminfo)
 	_, rest, _ := strings.Cut(string(text), "MemAvailable:")
 	number, _, _ := strings.Cut(rest, "kB")
 	kib, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
 	if err != nil {
-		return assumed
+		return defaultAvailableMemory
 	}
 	return kib << 10
 }

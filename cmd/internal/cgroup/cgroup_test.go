@@ -30,13 +30,13 @@ func TestMemoryLimit(t *testing.T) {
 
 func TestAvailable(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "meminfo")
-	if got := Available(file); got != assumed {
+	if got := AvailableMemory(file); got != defaultAvailableMemory {
 		t.Errorf("without the file: %d", got)
 	}
 	if err := os.WriteFile(file, []byte("MemFree:  1 kB\nMemAvailable:   2048 kB\nBuffers: 3 kB\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if got := Available(file); got != 2<<20 {
+	if got := AvailableMemory(file); got != 2<<20 {
 		t.Errorf("got %d", got)
 	}
 }

@@ -12,38 +12,40 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/loopback"
 )
 
-// pages are all that the console reads of the admin API.
-var pages = []string{"overview", "search", "graph", "traffic", "certificate", "explain", "history", "drift", "view"}
+// apiEndpoints lists all the admin API endpoints that the console reads.
+var apiEndpoints = []string{"overview", "search", "graph", "traffic", "certificate", "explain", "history",
+	"drift", "view"}
 
-// Proxy serves the console on loopback, and reads its data with the credentials of the user. Other users of the machine
-// reach that port too, so a request for data must have a secret. It is sent as a header: browsers would send a cookie
-// to every port of the host.
+// Proxy serves the console on a loopback address, and reads the console's data with the user's credentials. Other users
+// of the machine can reach that port too, so a request for data must carry a secret. The secret is sent in a header,
+// because browsers would send a cookie to every port of the host.
 type Proxy struct {
 	Secret string
-	// Read reads a page of the admin API, as client.Client.Read does. It is called concurrently.
+	// Read fetches an admin API endpoint, as client.Client.Read does. It is called concurrently.
 	Read func(ctx context.Context, page string, into any) error
-	// Flags are those with which the commands that the console shows reach the same replicas.
+	// Flags are added to the commands that the console displays, so that the commands reach the same replicas.
 	Flags []string
 }
 
-// URL returns the address that opens the console at host:port. Browsers do not send its fragment.
+// URL returns the address that opens the console at host:port. The secret is in the fragment, which browsers do not
+// send.
 func (p Proxy) URL(host string) string {
 	return "http://" + host + Path + "#secret=" + url.QueryEscape(p.Secret)
 }
 
-// Handler returns the handler of the proxy. It passes on nothing but GET requests for the pages of the console.
+// Handler returns the proxy's HTTP handler. It forwards only GET requests for the endpoints that the console reads.
 func (p Proxy) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /{$}", http.RedirectHandler(Path, http.StatusFound))
 	mux.Handle("GET "+Path, Files())
-	for _, page := range pages {
+	for _, page := range apiEndpoints {
 		mux.HandleFunc("GET /v1/"+page, p.forward)
 	}
 	return loopback.RejectWebPages(mux)
 }
 
 func (p Proxy) forward(w http.ResponseWriter, req *http.Request) {
-	isolate(w.Header())
+	setSecurityHeaders(w.Header())
 	if p.Secret == "" || subtle.ConstantTimeCompare([]byte(req.Header.Get("Fleetgate-Secret")), []byte(p.Secret)) != 1 {
 		http.Error(w, "this page lacks the secret: open the address that fleetgate console has printed",
 			http.StatusUnauthorized)

@@ -9,13 +9,13 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// WithSeverities adds their severities to the conditions, certificates and clusters in an answer of an earlier release,
-// because the console decides none. It returns any other answer as it is.
+// WithSeverities adds severities to the conditions, certificates and clusters in a response from an earlier release,
+// because the console does not compute severities itself. It returns any other response unchanged.
 func WithSeverities(answer json.RawMessage) json.RawMessage {
 	var tree any
 	decoder := json.NewDecoder(bytes.NewReader(answer))
 	decoder.UseNumber()
-	if decoder.Decode(&tree) != nil || !grade(tree) {
+	if decoder.Decode(&tree) != nil || !addSeverities(tree) {
 		return answer
 	}
 	graded, err := json.Marshal(tree)
@@ -25,25 +25,25 @@ func WithSeverities(answer json.RawMessage) json.RawMessage {
 	return graded
 }
 
-// grade adds the missing severities below a decoded value, and reports whether there were any.
-func grade(value any) (added bool) {
+// addSeverities recursively adds the missing severities to a decoded JSON value, and reports whether it added any.
+func addSeverities(value any) (added bool) {
 	switch v := value.(type) {
 	case []any:
 		for _, item := range v {
-			added = grade(item) || added
+			added = addSeverities(item) || added
 		}
 	case map[string]any:
 		if severity := severityOf(v); severity != "" && v["severity"] == nil {
 			v["severity"], added = severity, true
 		}
 		for _, field := range v {
-			added = grade(field) || added
+			added = addSeverities(field) || added
 		}
 	}
 	return added
 }
 
-// severityOf returns the severity of a decoded condition, certificate or summary of a cluster, "" = it has none.
+// severityOf returns the severity of a decoded condition, certificate or cluster summary, or "" if it has none.
 func severityOf(object map[string]any) string {
 	text := func(field string) string {
 		s, _ := object[field].(string)

@@ -14,26 +14,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// ControllerName is that of the GatewayClasses in the output.
+// ControllerName is the controller name of the GatewayClasses in the output.
 const ControllerName = "fleetgate.io/gatewayclass-controller"
 
-// surroundings are the kinds that a conversion leaves as they are, and that decide what its output may refer to.
-var surroundings = []Kind{
+// supportingKinds are the kinds that are not converted, but that determine which references in the output are valid.
+var supportingKinds = []Kind{
 	{Version: "v1", Name: "Namespace", Resource: "namespaces", Optional: true},
 	{Group: GatewayGroup, Version: "v1beta1", Name: "ReferenceGrant", Resource: "referencegrants", Optional: true},
 	{Group: GatewayGroup, Version: "v1", Name: "BackendTLSPolicy", Resource: "backendtlspolicies", Optional: true},
 }
 
-// ofSurroundings are the reasons of conditions that an input without all its surroundings gets wrongly.
-var ofSurroundings = []string{"RefNotPermitted", "NotAllowedByListeners", "NotAllowed"}
+// permissionReasons are the condition reasons that can be false alarms if the input lacks some supporting objects.
+var permissionReasons = []string{"RefNotPermitted", "NotAllowedByListeners", "NotAllowed"}
 
-// ofParents are the reasons for which every implementation refuses a route, and so its copy.
-var ofParents = []string{"NoMatchingListenerHostname", "NoMatchingParent"}
+// parentMismatchReasons are the reasons for which every implementation rejects a route. They apply equally to the
+// original route and to its copy.
+var parentMismatchReasons = []string{"NoMatchingListenerHostname", "NoMatchingParent"}
 
-// check does with the output what `fleetgate translate` does, and records what an API server or Fleetgate would refuse.
-// stream is the output as JSON, and sources has the notes of each of its objects by name.
-func (r *Result) check(in *Input, o Options, stream []byte, sources map[string]*Notes) error {
-	stream, err := appendSurroundings(stream, in, sources)
+// validateOutput translates the output as `fleetgate translate` does, and records a finding for each object that an API
+// server or Fleetgate would reject. stream is the output as JSON. sources maps the name of each output object to its
+// notes.
+func (r *Result) validateOutput(in *Input, o Options, stream []byte, sources map[string]*Notes) error {
+	stream, err := appendSupportingObjects(stream, in, sources)
 	if err != nil {
 		return err
 	}
@@ -43,12 +45,12 @@ func (r *Result) check(in *Input, o Options, stream []byte, sources map[string]*
 	if err != nil {
 		return fmt.Errorf("checking the output: %w", err)
 	}
-	around := surroundingNames(in)
+	around := supportingObjectNames(in)
 	for _, p := range t.Problems {
 		if from := sources[p.Object]; from != nil {
 			from.NotConverted("", fmt.Sprintf("an API server will refuse %s: %s: %s", p.Object, p.Field, p.Message))
 		} else if !around[p.Object] {
-			r.AboutText("the output").NotConverted("", "it cannot be checked: "+p.Message)
+			r.NotesForSubject("the output").NotConverted("", "it cannot be checked: "+p.Message)
 		}
 	}
 	for _, object := range t.Experimental {
@@ -59,36 +61,38 @@ func (r *Result) check(in *Input, o Options, stream []byte, sources map[string]*
 	t.EachRef(func(ref api.Ref, part string, conditions []api.Condition) {
 		object := event.Ref{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}.String()
 		if bad, from := api.Cause(conditions), sources[object]; bad != nil && from != nil {
-			from.refused(ref.Kind, strings.TrimSuffix(object+", "+part, ", "), bad)
+			from.recordBadCondition(ref.Kind, strings.TrimSuffix(object+", "+part, ", "), bad)
 		}
 	})
 	return nil
 }
 
-func (n *Notes) refused(kind, what string, bad *api.Condition) {
+func (n *Notes) recordBadCondition(kind, what string, bad *api.Condition) {
 	text := fmt.Sprintf("%s will get %s: %s (%s): %s", what, bad.Type, bad.Status, bad.Reason, bad.Message)
 	switch {
-	case slices.Contains(ofSurroundings, bad.Reason):
+	case slices.Contains(permissionReasons, bad.Reason):
 		n.Different("", "unless the cluster has a ReferenceGrant or a label that the input lacks, "+text)
-	case slices.Contains(ofParents, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted:
+	case slices.Contains(parentMismatchReasons, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted:
 		n.Different("", "as for the original, "+text)
-	case lacksBundle(bad):
+	case isTrustBundleMissing(bad):
 		n.Different("", "unless the cluster has that bundle, "+text)
-	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isLoss): // a lost backend is reported
+	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isLoss):
+		// Skip ResolvedRefs if a lost backend was already reported.
 		n.NotConverted("", text)
 	}
 }
 
-// lacksBundle reports whether a condition is about missing ClusterTrustBundles. Several bundles have no common cause,
-// but no other CA certificate can be missing: the check assumes that all Secrets and ConfigMaps exist.
-func lacksBundle(bad *api.Condition) bool {
+// isTrustBundleMissing reports whether a condition is about missing ClusterTrustBundles. If several bundles are
+// missing, the condition names no single cause. No other CA certificate can be missing, though, because the validation
+// assumes that all Secrets and ConfigMaps exist.
+func isTrustBundleMissing(bad *api.Condition) bool {
 	return bad.Cause.Kind == "ClusterTrustBundle" || bad.Code == record.CodeReferentNotFound &&
 		(bad.Reason == "InvalidCACertificateRef" || bad.Reason == "NoValidCACertificate")
 }
 
-// appendSurroundings adds the objects of the input that the output needs, and does not replace.
-func appendSurroundings(stream []byte, in *Input, sources map[string]*Notes) ([]byte, error) {
-	for _, k := range surroundings {
+// appendSupportingObjects appends the input objects of the supportingKinds to stream, unless the output replaces them.
+func appendSupportingObjects(stream []byte, in *Input, sources map[string]*Notes) ([]byte, error) {
+	for _, k := range supportingKinds {
 		for _, o := range in.All(k.Group, k.Name) {
 			if sources[o.String()] != nil {
 				continue
@@ -103,10 +107,11 @@ func appendSurroundings(stream []byte, in *Input, sources map[string]*Notes) ([]
 	return stream, nil
 }
 
-// surroundingNames returns the names that problems have for the surroundings. Their mistakes are not the conversion's.
-func surroundingNames(in *Input) map[string]bool {
+// supportingObjectNames returns the names under which the translator reports problems with supporting objects. The
+// conversion is not responsible for these problems.
+func supportingObjectNames(in *Input) map[string]bool {
 	out := map[string]bool{}
-	for _, k := range surroundings {
+	for _, k := range supportingKinds {
 		for _, o := range in.All(k.Group, k.Name) {
 			inDefault := event.Ref{Kind: k.Name, Namespace: cmp.Or(o.GetNamespace(), "default"), Name: o.GetName()}
 			out[o.String()], out[inDefault.String()] = true, true

@@ -22,8 +22,8 @@ import (
 // Object is an object of the input. It is not validated.
 type Object struct {
 	*unstructured.Unstructured
-	Source string // FILE:LINE, or "" for an object of a cluster
-	Doubt  string // why the cluster may have another version of it, and the remedy; "" if nothing suggests that
+	Source      string // FILE:LINE, or "" for an object read from a cluster
+	Uncertainty string // why the object may differ in the cluster, and the remedy; usually ""
 }
 
 // String returns KIND NAMESPACE/NAME.
@@ -33,7 +33,7 @@ func nameOf(u *unstructured.Unstructured) string {
 	return u.GetKind() + " " + strings.TrimPrefix(u.GetNamespace()+"/"+u.GetName(), "/")
 }
 
-// Decode fills a typed object. It ignores unknown fields.
+// Decode decodes the object into a typed struct. It ignores unknown fields.
 func (o Object) Decode(into any) error {
 	text, err := json.Marshal(o.Object)
 	if err != nil {
@@ -42,11 +42,11 @@ func (o Object) Decode(into any) error {
 	return event.Decode(text, into)
 }
 
-// Input holds the objects to convert, and those that they refer to. Its Secrets have keys, but no values.
+// Input holds the objects to convert and the objects that they refer to. Its Secrets have keys, but no values.
 type Input struct {
-	objects   map[schema.GroupKind][]Object // sorted by namespace and name
-	templates []string                      // files of charts that may declare something to convert
-	encrypted []string                      // files
+	objects        map[schema.GroupKind][]Object // sorted by namespace and name
+	templates      []string                      // Helm template files that may declare objects to convert
+	encryptedFiles []string                      // files that git-crypt has encrypted
 }
 
 // All returns the objects of a kind, sorted by namespace and name.
@@ -54,13 +54,13 @@ func (in *Input) All(group, kind string) []Object {
 	return in.objects[schema.GroupKind{Group: group, Kind: kind}]
 }
 
-// Get returns an object. The namespace is "" for a kind that has none.
+// Get looks up an object. The namespace is "" for a cluster-scoped kind.
 func (in *Input) Get(group, kind, namespace, name string) (Object, bool) {
 	all := in.All(group, kind)
 	i, found := slices.BinarySearchFunc(all, name, func(o Object, name string) int {
 		return cmp.Or(strings.Compare(o.GetNamespace(), namespace), strings.Compare(o.GetName(), name))
 	})
-	if !found && namespace == "" { // the reader of files gives unknown kinds a namespace
+	if !found && namespace == "" { // The file loader gives a namespace to all objects of unknown kinds.
 		i = slices.IndexFunc(all, func(o Object) bool { return o.GetName() == name })
 		found = i >= 0
 	}
@@ -70,10 +70,10 @@ func (in *Input) Get(group, kind, namespace, name string) (Object, bool) {
 	return all[i], true
 }
 
-// FromFiles reads the objects of some kinds. namespace is that of objects that get no other. It fails if a manifest
-// cannot be parsed, because that one may restrict access to the others.
+// FromFiles reads the objects of the given kinds. namespace is the default namespace. FromFiles fails if a manifest
+// cannot be parsed, because that manifest may restrict access to other objects.
 func FromFiles(files gitops.Files, namespace string, kinds []Kind) (*Input, error) {
-	names := []string{"HelmRelease"} // see Run
+	names := []string{"HelmRelease"} // Run reports HelmReleases as not converted.
 	for _, k := range kinds {
 		names = append(names, k.Name)
 	}
@@ -94,7 +94,7 @@ func FromFiles(files gitops.Files, namespace string, kinds []Kind) (*Input, erro
 		return nil, fmt.Errorf("nothing was converted, because manifests cannot be read:\n%w", errors.Join(problems...))
 	}
 	in := newInput(objects)
-	in.encrypted = contents.Encrypted
+	in.encryptedFiles = contents.Encrypted
 	in.templates = slices.DeleteFunc(contents.Templates, func(file string) bool {
 		return !slices.ContainsFunc(kinds, func(k Kind) bool {
 			return k.Group != "" && !k.Optional && bytes.Contains(files[file].Data, []byte("kind: "+k.Name))
@@ -109,9 +109,9 @@ func fileObject(raw gitops.RawObject) Object {
 	o.SetNamespace(raw.Ref.Namespace)
 	switch {
 	case raw.Encrypted:
-		o.Doubt = "it is encrypted with SOPS. Decrypt it, and convert it again"
+		o.Uncertainty = "it is encrypted with SOPS. Decrypt it, and convert it again"
 	case raw.Patched:
-		o.Doubt = "a kustomization patches it. Convert the output of kubectl kustomize"
+		o.Uncertainty = "a kustomization patches it. Convert the output of kubectl kustomize"
 	}
 	return o
 }
@@ -119,7 +119,7 @@ func fileObject(raw gitops.RawObject) Object {
 // Lister lists a resource in all namespaces of a cluster.
 type Lister func(context.Context, schema.GroupVersionResource) ([]unstructured.Unstructured, error)
 
-// FromCluster reads the objects of some kinds, but never Secrets. It skips the kinds that the cluster does not serve.
+// FromCluster reads the objects of the given kinds, but never Secrets. It skips kinds that the cluster does not serve.
 func FromCluster(ctx context.Context, list Lister, kinds []Kind, progress Progress) (*Input, error) {
 	var objects []Object
 	listed := map[schema.GroupVersionResource]bool{{Version: "v1", Resource: "secrets"}: true}
@@ -148,21 +148,23 @@ func newInput(objects []Object) *Input {
 	in := &Input{objects: map[schema.GroupKind][]Object{}}
 	for _, o := range objects {
 		if o.GetKind() == "Secret" {
-			forgetValues(o)
+			redactSecret(o)
 		}
 		kind := o.GroupVersionKind().GroupKind()
 		all := in.objects[kind]
 		if len(all) == 0 || all[len(all)-1].String() != o.String() {
 			in.objects[kind] = append(all, o)
-		} else if first := &all[len(all)-1]; o.Doubt != "" || !reflect.DeepEqual(first.Object, o.Object) {
-			first.Doubt = cmp.Or(o.Doubt, o.Source+" declares it differently. Convert one environment at a time")
+		} else if first := &all[len(all)-1]; o.Uncertainty != "" || !reflect.DeepEqual(first.Object, o.Object) {
+			first.Uncertainty = cmp.Or(o.Uncertainty,
+				o.Source+" declares it differently. Convert one environment at a time")
 		}
 	}
 	return in
 }
 
-// forgetValues empties a Secret, so that no origin can print it. Its annotations may hold a copy.
-func forgetValues(secret Object) {
+// redactSecret removes a Secret's values, so that no origin can print them. It also removes the annotations, which may
+// hold a copy of the values.
+func redactSecret(secret Object) {
 	keys := Map{}
 	for _, field := range []string{"data", "stringData"} {
 		values, _ := secret.Object[field].(Map)

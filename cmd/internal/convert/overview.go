@@ -12,27 +12,27 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// Screen is the number of rows, of screenWidth columns, that an overview may take on a terminal.
-const Screen = 40
+// ScreenRows is the number of terminal rows that an overview may take. Each row has screenWidth columns.
+const ScreenRows = 40
 
 const (
-	screenWidth  = 120
-	urgentRows   = 9   // for what to check, however much denies or is lost
-	namedObjects = 2   // for each cause
-	longestCause = 330 // characters; the list of all findings has the whole text
+	screenWidth     = 120
+	minUrgentRows   = 9   // reserved for urgent findings, however long the earlier sections are
+	maxNamedObjects = 2   // objects listed by name for each cause
+	maxCauseLength  = 330 // in characters; the full report has the whole text
 )
 
-// cause is the findings that say the same, apart from names and numbers.
+// cause groups the findings that have the same message, apart from names and numbers.
 type cause struct {
-	first    Finding
-	objects  []string
-	allHosts bool // it denies a whole Gateway
-	ports    int  // how many of the findings have a port as their field
+	first          Finding
+	objects        []string
+	deniesAllHosts bool // the cause denies all requests to a Gateway
+	portCount      int  // number of findings whose field is a port
 }
 
-// reach orders the causes of a section.
-func (c *cause) reach() int {
-	if c.allHosts {
+// impact returns the number of affected objects, by which the causes of a section are sorted.
+func (c *cause) impact() int {
+	if c.deniesAllHosts {
 		return math.MaxInt
 	}
 	return len(c.objects)
@@ -43,46 +43,47 @@ func (c *cause) add(f Finding) {
 		c.objects = append(c.objects, f.Object)
 	}
 	if portNumber.MatchString(f.Field) {
-		c.ports++
+		c.portCount++
 	}
 }
 
-// section is the causes with the same consequence: those that concern all hosts, and then the commonest first.
+// section groups the causes that have the same consequence. Causes that affect all hosts come first, followed by the
+// most common causes.
 type section struct {
-	title  string
-	causes []*cause
-	least  int // the rows that the sections before it leave for its causes
+	title   string
+	causes  []*cause
+	minRows int // rows that earlier sections must leave free for this section's causes
 }
 
 var (
-	// particular matches the words that name a host, a path, an object, a value or a number.
-	particular = regexp.MustCompile(`"[^"]*"|\S*(?:[/\d]|\w\.\w)\S*`)
-	listIndex  = regexp.MustCompile(`\[[^\]]*\]`)
-	portNumber = regexp.MustCompile(`^\d+$`)
+	// variableWords matches the words that name a host, a path, an object, a value or a number.
+	variableWords = regexp.MustCompile(`"[^"]*"|\S*(?:[/\d]|\w\.\w)\S*`)
+	listIndex     = regexp.MustCompile(`\[[^\]]*\]`)
+	portNumber    = regexp.MustCompile(`^\d+$`)
 )
 
-// causeOf returns a text that is equal for the findings of one cause.
-func causeOf(f Finding) string {
+// causeKey returns a string that is the same for all findings of one cause.
+func causeKey(f Finding) string {
 	kind, name, named := strings.Cut(f.Field, " ")
 	message := f.Message
 	if named && kind != "default:" {
 		message = strings.ReplaceAll(message, name, "")
 	}
 	kind = portNumber.ReplaceAllString(kind, "0")
-	return listIndex.ReplaceAllString(kind, "") + ": " + particular.ReplaceAllString(message, "")
+	return listIndex.ReplaceAllString(kind, "") + ": " + variableWords.ReplaceAllString(message, "")
 }
 
-// sections groups what a person must know. An object that denies is listed under the findings that are the reason.
-// The defaults are left out unless withUsual is set.
-func (r *Result) sections(withUsual bool) []*section {
+// sections groups the findings that the user must know about. An object whose requests are denied is listed under the
+// findings that caused the denial. Findings about defaults are omitted unless withDefaults is set.
+func (r *Result) sections(withDefaults bool) []*section {
 	denied := &section{title: "Denied: requests get 403 until you edit the AccessPolicies with the annotation " +
 		ReviewAnnotation}
 	lost, different := &section{title: "Not converted"}, &section{title: "Converted with a difference"}
-	urgent := &section{title: "Check before you apply", least: urgentRows}
+	urgent := &section{title: "Check before you apply", minRows: minUrgentRows}
 	explained, allHosts := map[string]bool{}, map[string]bool{}
 	for _, f := range r.Findings {
 		explained[f.Object] = explained[f.Object] || f.Denies
-		allHosts[f.Object] = allHosts[f.Object] || f.allHosts
+		allHosts[f.Object] = allHosts[f.Object] || f.deniesAllHosts
 	}
 	known := map[*section]map[string]*cause{denied: {}, lost: {}, urgent: {}, different: {}}
 	for _, f := range r.Findings {
@@ -92,13 +93,13 @@ func (r *Result) sections(withUsual bool) []*section {
 		} else if f.urgent {
 			s = urgent
 		}
-		if s == nil || f.usual && !withUsual {
+		if s == nil || f.isDefault && !withDefaults {
 			continue
 		}
 		wide := s == denied && allHosts[f.Object]
-		key := fmt.Sprint(wide, causeOf(f))
+		key := fmt.Sprint(wide, causeKey(f))
 		if known[s][key] == nil {
-			known[s][key] = &cause{first: f, allHosts: wide}
+			known[s][key] = &cause{first: f, deniesAllHosts: wide}
 			s.causes = append(s.causes, known[s][key])
 		}
 		known[s][key].add(f)
@@ -106,33 +107,33 @@ func (r *Result) sections(withUsual bool) []*section {
 	all := slices.DeleteFunc([]*section{denied, lost, urgent, different},
 		func(s *section) bool { return s.causes == nil })
 	for _, s := range all {
-		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(b.reach(), a.reach()) })
+		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(b.impact(), a.impact()) })
 	}
 	return all
 }
 
-// rows returns the text of a cause, and below it the objects that have it.
+// rows formats a cause and the objects that it affects as terminal rows.
 func (c *cause) rows() []string {
-	objects := strings.Join(c.objects[:min(len(c.objects), namedObjects)], ", ")
-	if more := len(c.objects) - namedObjects; more > 0 {
+	objects := strings.Join(c.objects[:min(len(c.objects), maxNamedObjects)], ", ")
+	if more := len(c.objects) - maxNamedObjects; more > 0 {
 		objects += fmt.Sprintf(" and %d more", more)
 	}
 	first := c.first
-	if c.ports > 1 {
-		first.Field += fmt.Sprintf(" and %d more", c.ports-1)
+	if c.portCount > 1 {
+		first.Field += fmt.Sprintf(" and %d more", c.portCount-1)
 	}
-	text := shortened(first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
-	if c.allHosts {
-		return wrapped("  all hosts:", text)
+	text := truncate(first.text(), maxCauseLength) + " (" + truncate(escape.Line(objects), screenWidth) + ")"
+	if c.deniesAllHosts {
+		return wrapText("  all hosts:", text)
 	}
-	return wrapped(fmt.Sprintf("%5d ", len(c.objects)), text)
+	return wrapText(fmt.Sprintf("%5d ", len(c.objects)), text)
 }
 
-// wrapped breaks a text into indented rows, of which the first begins with head.
-func wrapped(head, text string) []string {
+// wrapText breaks text into indented rows. The first row starts with head.
+func wrapText(head, text string) []string {
 	rows := []string{head}
 	for word := range strings.FieldsSeq(text) {
-		word = shortened(word, screenWidth-7)
+		word = truncate(word, screenWidth-7)
 		if len(rows[len(rows)-1])+1+len(word) > screenWidth {
 			rows = append(rows, "      ")
 		}
@@ -141,53 +142,55 @@ func wrapped(head, text string) []string {
 	return rows
 }
 
-func shortened(text string, most int) string {
+func truncate(text string, most int) string {
 	if len(text) <= most {
 		return text
 	}
 	return strings.ToValidUTF8(text[:most-3], "") + "..."
 }
 
-// usualRows names the defaults that differ.
-func (r *Result) usualRows() []string {
+// defaultsRows returns the rows that list the defaults that differ in Fleetgate.
+func (r *Result) defaultsRows() []string {
 	var names []string
 	for _, f := range r.Findings {
-		if f.usual {
+		if f.isDefault {
 			names = append(names, strings.TrimPrefix(f.Field, "default: "))
 		}
 	}
 	if names == nil {
 		return nil
 	}
-	return wrapped("Defaults that differ, which --report FILE explains:", strings.Join(names, ", "))
+	return wrapText("Defaults that differ, which --report FILE explains:", strings.Join(names, ", "))
 }
 
-// reserved returns the rows that a section needs for its title, its first causes, and the count of the others.
-func (s *section) reserved() int {
+// reservedRows returns the number of rows that a section needs for its title, its first causes, and the count of
+// omitted causes.
+func (s *section) reservedRows() int {
 	rows := 0
-	for _, c := range s.causes[:min(len(s.causes), s.least)] {
+	for _, c := range s.causes[:min(len(s.causes), s.minRows)] {
 		rows += len(c.rows())
 	}
-	return 2 + min(rows, s.least)
+	return 2 + min(rows, s.minRows)
 }
 
-// WriteOverview writes what denies, what is lost and what differs, by cause, with the number of objects that have it.
-// It takes at most so many rows, and counts the causes that it leaves out. Only math.MaxInt explains the defaults.
-func (r *Result) WriteOverview(to io.Writer, most int) error {
+// WriteOverview summarizes the denials, losses and differences by cause, with the number of affected objects. It writes
+// at most maxRows rows, and counts the causes that it omits. It explains the differing defaults only if maxRows is
+// math.MaxInt.
+func (r *Result) WriteOverview(to io.Writer, maxRows int) error {
 	var rows, usual []string
-	if most < math.MaxInt {
-		usual = r.usualRows()
+	if maxRows < math.MaxInt {
+		usual = r.defaultsRows()
 	}
 	sections := r.sections(usual == nil)
 	for i, s := range sections {
 		rows = append(rows, s.title)
 		reserved := 1 + len(usual)
 		for _, later := range sections[i+1:] {
-			reserved += later.reserved()
+			reserved += later.reservedRows()
 		}
 		for j, c := range s.causes {
 			more := c.rows()
-			if len(rows)+len(more)+reserved > most {
+			if len(rows)+len(more)+reserved > maxRows {
 				rows = append(rows,
 					fmt.Sprintf("       Causes not shown: %d. --report FILE lists all.", len(s.causes)-j))
 				break

@@ -20,8 +20,8 @@ func (r *Result) render(in *Input, options Options) error {
 	var last *Notes
 	var stream []byte
 	sources := map[string]*Notes{}
-	for i, o := range r.added {
-		options.Progress.Step("writing manifests", i, len(r.added))
+	for i, o := range r.outputs {
+		options.Progress.Step("writing manifests", i, len(r.outputs))
 		name := nameOf(o.Unstructured)
 		switch {
 		case o.GetKind() == "Secret":
@@ -36,13 +36,13 @@ func (r *Result) render(in *Input, options Options) error {
 		}
 		r.Manifests = append(r.Manifests, "---\n"...)
 		if o.from != last {
-			r.Manifests = fmt.Appendf(r.Manifests, "# From %s\n", comment(o.from.object))
+			r.Manifests = fmt.Appendf(r.Manifests, "# From %s\n", escapeComment(o.from.object))
 		}
 		r.Manifests, last, sources[name] = append(r.Manifests, asYAML...), o.from, o.from
 		stream = append(append(stream, asJSON...), "\n---\n"...)
 	}
-	options.Progress.Step("checking manifests", 0, len(r.added))
-	if err := r.check(in, options, stream, sources); err != nil {
+	options.Progress.Step("checking manifests", 0, len(r.outputs))
+	if err := r.validateOutput(in, options, stream, sources); err != nil {
 		return err
 	}
 	for _, n := range r.notes {
@@ -51,11 +51,13 @@ func (r *Result) render(in *Input, options Options) error {
 	return nil
 }
 
-// comment keeps a name on its line, and within the characters that YAML allows.
-func comment(text string) string { return strings.Trim(fmt.Sprintf("%+q", escape.Line(text)), `"`) }
+// escapeComment escapes text for a YAML comment, so that it stays on one line and has only characters that YAML allows.
+func escapeComment(text string) string {
+	return strings.Trim(fmt.Sprintf("%+q", escape.Line(text)), `"`)
+}
 
 func marshal(object Map) (asJSON, asYAML []byte, err error) {
-	plain, err := plainOf(object)
+	plain, err := plainValue(object)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,15 +68,15 @@ func marshal(object Map) (asJSON, asYAML []byte, err error) {
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
-	if err := encoder.Encode(node("", plain)); err != nil {
+	if err := encoder.Encode(yamlNode("", plain)); err != nil {
 		return nil, nil, err
 	}
 	err = encoder.Close()
 	return asJSON, out.Bytes(), err
 }
 
-// plainOf returns a value with only the types of decoded JSON and integers, and without the fields that are null.
-func plainOf(value any) (any, error) {
+// plainValue converts a value to integers and the types of decoded JSON. It drops null fields.
+func plainValue(value any) (any, error) {
 	switch v := value.(type) {
 	case nil, string, bool, int, int64, json.Number:
 		return v, nil
@@ -97,7 +99,7 @@ func plainOf(value any) (any, error) {
 	if err := decoder.Decode(&decoded); err != nil {
 		return nil, err
 	}
-	return plainOf(decoded)
+	return plainValue(decoded)
 }
 
 func plainList[T any](list []T) (_ any, err error) {
@@ -106,7 +108,7 @@ func plainList[T any](list []T) (_ any, err error) {
 	}
 	out := make([]any, len(list))
 	for i, item := range list {
-		if out[i], err = plainOf(item); err != nil {
+		if out[i], err = plainValue(item); err != nil {
 			return nil, err
 		}
 	}
@@ -119,7 +121,7 @@ func plainMap(fields Map) (any, error) {
 	}
 	out := make(Map, len(fields))
 	for name, field := range fields {
-		plain, err := plainOf(field)
+		plain, err := plainValue(field)
 		if err != nil {
 			return nil, err
 		}
@@ -130,29 +132,29 @@ func plainMap(fields Map) (any, error) {
 	return out, nil
 }
 
-// firstKeys are written before all other keys, in this order. The others are sorted.
+// firstKeys are written before all other keys, in this order. The remaining keys are sorted.
 var firstKeys = []string{"apiVersion", "group", "kind", "metadata", "name", "namespace", "sectionName", "labels",
 	"type", "gatewayClassName", "parentRef", "parentRefs", "targetRefs", "hostname", "hostnames", "protocol", "scheme",
 	"matches", "path", "filters", "backendRefs", "port", "requests", "per"}
 
 func compareKeys(a, b string) int {
-	rank := func(key string) uint { return uint(slices.Index(firstKeys, key)) } // -1 becomes the largest
+	rank := func(key string) uint { return uint(slices.Index(firstKeys, key)) } // -1 (not found) sorts last
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a, b))
 }
 
-// node returns the tree of a decoded JSON value, which is that of the given key.
-func node(key string, value any) *yaml.Node {
+// yamlNode returns the YAML node for a decoded JSON value. key is the map key under which the value appears, or "".
+func yamlNode(key string, value any) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode}
 	switch v := value.(type) {
 	case Map:
 		n.Kind = yaml.MappingNode
 		for _, k := range slices.SortedFunc(maps.Keys(v), compareKeys) {
-			n.Content = append(n.Content, node("", k), node(k, v[k]))
+			n.Content = append(n.Content, yamlNode("", k), yamlNode(k, v[k]))
 		}
 	case []any:
 		n.Kind = yaml.SequenceNode
 		for _, item := range v {
-			n.Content = append(n.Content, node("", item))
+			n.Content = append(n.Content, yamlNode("", item))
 		}
 	case string:
 		return stringNode(v)
@@ -161,30 +163,31 @@ func node(key string, value any) *yaml.Node {
 	default:
 		n.Value = fmt.Sprint(v)
 	}
-	if n.Kind != yaml.ScalarNode && isShort(n) &&
+	if n.Kind != yaml.ScalarNode && fitsOnLine(n) &&
 		!slices.Contains([]string{"metadata", "spec", "labels", "annotations", "data"}, key) {
 		n.Style = yaml.FlowStyle
 	}
 	return n
 }
 
-// notStringInOldYAML matches what kubectl, which reads YAML 1.1, takes for a boolean, a number or a merge key.
-var notStringInOldYAML = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
+// yaml11NonString matches the strings that kubectl, which reads YAML 1.1, parses as a boolean, a number or a merge key.
+var yaml11NonString = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
 
-// beginsOldScalar has the first characters of what notStringInOldYAML matches, which spare most strings the expression.
-const beginsOldScalar = "yYnNoO<=-+0123456789"
+// yaml11FirstChars holds the characters with which a match of yaml11NonString can start. Checking them first lets most
+// strings skip the regular expression.
+const yaml11FirstChars = "yYnNoO<=-+0123456789"
 
 func stringNode(s string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
-	if len(s) > 0 && strings.Contains(beginsOldScalar, s[:1]) && notStringInOldYAML.MatchString(s) ||
+	if len(s) > 0 && strings.Contains(yaml11FirstChars, s[:1]) && yaml11NonString.MatchString(s) ||
 		escape.Text(s) != s {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n
 }
 
-// isShort reports whether a map or a list has only scalars, and fits on a line.
-func isShort(n *yaml.Node) bool {
+// fitsOnLine reports whether a map or a list has only scalars, and fits on a line.
+func fitsOnLine(n *yaml.Node) bool {
 	width := 0
 	for _, c := range n.Content {
 		if c.Kind != yaml.ScalarNode || strings.Contains(c.Value, "\n") {

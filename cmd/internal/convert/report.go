@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// Verdict says what became of a field.
+// Verdict is the outcome of converting one field.
 type Verdict string
 
 // The verdicts. The last two make a conversion incomplete.
@@ -21,24 +21,24 @@ const (
 	Different    Verdict = "different"
 	NoEffect     Verdict = "no effect" // there is nothing to convert
 	NotConverted Verdict = "not converted"
-	Denied       Verdict = "denied" // requests get 403 until a person has looked
+	Denied       Verdict = "denied" // requests get 403 until the user reviews the policy
 )
 
-// ReviewAnnotation marks an AccessPolicy that denies all requests, and says why.
+// ReviewAnnotation marks an AccessPolicy that denies all requests. Its value is the reason.
 const ReviewAnnotation = "fleetgate.io/review"
 
 // Finding is the verdict on one annotation or field.
 type Finding struct {
 	Object  string  `json:"object"`
 	Source  string  `json:"source,omitempty"` // FILE:LINE
-	Field   string  `json:"field,omitempty"`  // "" = the whole object
+	Field   string  `json:"field,omitempty"`  // empty for the whole object
 	Verdict Verdict `json:"verdict"`
-	Message string  `json:"message,omitempty"` // how it differs, or what to do
-	Denies  bool    `json:"denies,omitempty"`  // it is a reason for the verdict Denied on its object
+	Message string  `json:"message,omitempty"` // how the behavior differs, or what to do
+	Denies  bool    `json:"denies,omitempty"`  // the finding causes its object's Denied verdict
 
-	urgent   bool // the overview shows it before all other differences
-	allHosts bool // it denies a whole Gateway
-	usual    bool // every conversion has it, so a short overview only names it
+	urgent         bool // the overview shows the finding before all other differences
+	deniesAllHosts bool // the finding denies all requests to a Gateway
+	isDefault      bool // every conversion has the finding, so a short overview only names it
 }
 
 func (f Finding) isLoss() bool { return f.Verdict == NotConverted || f.Verdict == Denied }
@@ -53,50 +53,50 @@ type Result struct {
 	Manifests []byte    // YAML
 	Findings  []Finding // the findings of one object are adjacent
 
-	notes []*Notes
-	byKey map[string]*Notes
-	added []output
+	notes          []*Notes
+	notesBySubject map[string]*Notes
+	outputs        []outputObject
 }
 
-// output is an object of the output.
-type output struct {
+// outputObject is a generated object, together with the notes of the object that it was converted from.
+type outputObject struct {
 	*unstructured.Unstructured
 	from *Notes
 }
 
-// Notes collects the findings about one object of the input, and what it becomes.
+// Notes collects the findings about one input object, and the output objects generated from it.
 type Notes struct {
 	result         *Result
 	object, source string
-	kind           string // of the object, "" = it is no object
+	kind           string // the object's kind, or "" if the subject is not an object
 	findings       []Finding
 }
 
-// About returns the notes about an object.
-func (r *Result) About(o Object) *Notes {
-	n := r.AboutText(o.String())
+// NotesFor returns the notes for an input object.
+func (r *Result) NotesFor(o Object) *Notes {
+	n := r.NotesForSubject(o.String())
 	n.source, n.kind = o.Source, o.GetKind()
 	return n
 }
 
-// AboutText returns the notes about something that is no object, such as defaults.
-func (r *Result) AboutText(subject string) *Notes {
-	if r.byKey == nil {
-		r.byKey = map[string]*Notes{}
+// NotesForSubject returns the notes for a subject that is not an object, such as a gateway's defaults.
+func (r *Result) NotesForSubject(subject string) *Notes {
+	if r.notesBySubject == nil {
+		r.notesBySubject = map[string]*Notes{}
 	}
-	if r.byKey[subject] == nil {
-		r.byKey[subject] = &Notes{result: r, object: subject}
-		r.notes = append(r.notes, r.byKey[subject])
+	if r.notesBySubject[subject] == nil {
+		r.notesBySubject[subject] = &Notes{result: r, object: subject}
+		r.notes = append(r.notes, r.notesBySubject[subject])
 	}
-	return r.byKey[subject]
+	return r.notesBySubject[subject]
 }
 
 // Add appends an object to the output.
 func (n *Notes) Add(u *unstructured.Unstructured) {
-	n.result.added = append(n.result.added, output{u, n})
+	n.result.outputs = append(n.result.outputs, outputObject{u, n})
 }
 
-// Record adds a finding, unless it is known.
+// Record adds a finding, unless the same finding is already recorded.
 func (n *Notes) Record(field string, verdict Verdict, message string) {
 	n.record(Finding{Field: field, Verdict: verdict, Message: message})
 }
@@ -111,7 +111,7 @@ func (n *Notes) record(f Finding) {
 // Exact records that a field has the same effect after the conversion.
 func (n *Notes) Exact(field string) { n.Record(field, Exact, "") }
 
-// RetractExact removes what Exact has recorded, for a field whose difference shows only later.
+// RetractExact undoes Exact, for a field that later turns out to behave differently.
 func (n *Notes) RetractExact(field string) {
 	n.findings = slices.DeleteFunc(n.findings, func(f Finding) bool {
 		return f.Field == field && f.Verdict == Exact && f.Message == ""
@@ -121,14 +121,14 @@ func (n *Notes) RetractExact(field string) {
 // Different records that a field is converted, and how its effect differs.
 func (n *Notes) Different(field, how string) { n.Record(field, Different, how) }
 
-// Warn is Different for what changes who is served.
+// Warn is like Different, for a difference that changes which clients are served. The overview shows it first.
 func (n *Notes) Warn(field, how string) {
 	n.record(Finding{Field: field, Verdict: Different, Message: how, urgent: true})
 }
 
-// Usual is Different for a default, which differs in every conversion.
-func (n *Notes) Usual(field, how string) {
-	n.record(Finding{Field: field, Verdict: Different, Message: how, usual: true})
+// DifferentDefault is like Different, for a default that differs in every conversion.
+func (n *Notes) DifferentDefault(field, how string) {
+	n.record(Finding{Field: field, Verdict: Different, Message: how, isDefault: true})
 }
 
 // NoEffect records why a field needs no conversion.
@@ -137,35 +137,37 @@ func (n *Notes) NoEffect(field, why string) { n.Record(field, NoEffect, why) }
 // NotConverted records that a field is lost, and what the user can do.
 func (n *Notes) NotConverted(field, remedy string) { n.Record(field, NotConverted, remedy) }
 
-// Restricts is NotConverted for a field that is a reason to call Deny.
-func (n *Notes) Restricts(field, remedy string) {
+// LostRestriction is like NotConverted, for a field that may restrict access. The caller must also call Deny.
+func (n *Notes) LostRestriction(field, remedy string) {
 	n.record(Finding{Field: field, Verdict: NotConverted, Message: remedy, Denies: true})
 }
 
-// Deny adds an AccessPolicy that refuses all requests. Without targets, it applies to the rules that name it.
+// Deny adds an AccessPolicy that denies all requests. Without targets, the policy applies to the rules that refer to
+// it.
 func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
-	n.Record("", Denied, n.addDenial(namespace, name, why, targets)+orPublic)
+	n.Record("", Denied, n.addDenial(namespace, name, why, targets)+orPublicAdvice)
 }
 
-// DenyGateway is Deny for all hosts. hasChecks means that the policy takes the place of checks that must come back.
+// DenyGateway is like Deny, for all hosts of a Gateway. hasChecks means that the policy replaces access checks that the
+// user must restore.
 func (n *Notes) DenyGateway(namespace, name, why string, hasChecks bool, gateway Map) {
-	advice := orPublic
+	advice := orPublicAdvice
 	if hasChecks {
 		advice = ". Do not write public: true, which would drop the addresses and values that the Gateway refuses"
 	}
 	message := n.addDenial(namespace, name, why, []Map{gateway}) + advice
-	n.record(Finding{Verdict: Denied, Message: message, allHosts: true})
+	n.record(Finding{Verdict: Denied, Message: message, deniesAllHosts: true})
 }
 
-const orPublic = ", or with public: true"
+const orPublicAdvice = ", or with public: true"
 
-// addDenial adds the policy, and returns what the report says about it.
+// addDenial adds an AccessPolicy that denies all requests, and returns the message for the report.
 func (n *Notes) addDenial(namespace, name, why string, targets []Map) string {
 	spec := Map{"addresses": Map{"deny": []string{"0.0.0.0/0", "::/0"}}}
 	if len(targets) > 0 {
 		spec["targetRefs"] = targets
 	}
-	policy := New(Fleetgate, "AccessPolicy", namespace, name, spec)
+	policy := New(FleetgateAPI, "AccessPolicy", namespace, name, spec)
 	policy.SetAnnotations(map[string]string{ReviewAnnotation: why})
 	n.Add(policy)
 	return fmt.Sprintf("%s. %s admits nobody until you replace its spec with the checks that you need", why,
@@ -187,10 +189,10 @@ func (r *Result) Summary() string {
 	for _, v := range []Verdict{Exact, Different, NoEffect, NotConverted, Denied} {
 		parts = append(parts, fmt.Sprintf("%s: %d", v, counts[v]))
 	}
-	return fmt.Sprintf("Manifests: %d; %s.", len(r.added), strings.Join(parts, ", "))
+	return fmt.Sprintf("Manifests: %d; %s.", len(r.outputs), strings.Join(parts, ", "))
 }
 
-// WriteReport writes all findings as text, one a line, object by object.
+// WriteReport writes all findings as text, one per line, grouped by object.
 func (r *Result) WriteReport(to io.Writer) error {
 	var line strings.Builder
 	w, object := bufio.NewWriterSize(escape.Exact(to), 1<<16), ""

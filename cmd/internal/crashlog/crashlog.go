@@ -1,5 +1,5 @@
-// Package crashlog notices when an Envoy crashes or hangs, and keeps the list that its next bootstrap reports. Envoy is
-// restarted inside its container, so Kubernetes counts no restart.
+// Package crashlog detects when an Envoy crashes or hangs, and keeps a list of the crashes, which the next Envoy
+// reports through its bootstrap. Envoy is restarted inside its container, so Kubernetes does not count the restarts.
 package crashlog
 
 import (
@@ -28,12 +28,12 @@ type Log struct {
 // state is the content of the file.
 type state struct {
 	Crashes *xds.Crashes `json:"crashes,omitempty"`
-	// Boot identifies the start of the node during which a process has the log open; "" = it was closed.
+	// Boot is the node's boot ID while a process has the log open. It is "" after Close.
 	Boot string `json:"boot,omitempty"`
 }
 
-// Open reads the log in a file, or begins one. If the last process did not close it, although the node has not
-// restarted, its container was killed together with Envoy. That counts as a crash.
+// Open reads the log from a file, or starts a new log. If the previous process did not close the log and the node has
+// not rebooted, the container was killed together with Envoy. Open records that as a crash.
 func Open(file string) (*Log, error) {
 	l := &Log{file: file}
 	if b, err := os.ReadFile(file); err == nil && json.Unmarshal(b, &l.state) != nil || !l.state.Crashes.Valid() {
@@ -47,7 +47,7 @@ func Open(file string) (*Log, error) {
 }
 
 func bootID() string {
-	b, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it
+	b, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // the file exists only on Linux
 	return cmp.Or(strings.TrimSpace(string(b)), "unknown")
 }
 
@@ -59,10 +59,10 @@ func (l *Log) Close() error {
 	return l.save()
 }
 
-// exited records that Envoy has ended by itself, with the error of its process or of watchForHang. If the file cannot
-// be written, the crash is still among Crashes.
-func (l *Log) exited(reason error, lived time.Duration) error {
-	crash := xds.Crash{Cause: "exit status 0", Hung: errors.As(reason, new(hang)), Uptime: int64(lived.Seconds())}
+// recordExit records that Envoy exited without being asked to. reason is the error from the process or from
+// watchForHang. If the file cannot be written, Crashes still returns the crash.
+func (l *Log) recordExit(reason error, lived time.Duration) error {
+	crash := xds.Crash{Cause: "exit status 0", Hung: errors.As(reason, new(hangError)), Uptime: int64(lived.Seconds())}
 	if reason != nil {
 		crash.Cause = fmt.Sprintf("%.200s", reason)
 	}
@@ -90,7 +90,7 @@ func (l *Log) save() error {
 	return atomicfile.WriteUnsynced(l.file, b, 0o644)
 }
 
-// Crashes returns the crashes so far, nil if there were none. The caller must not change them.
+// Crashes returns the recorded crashes, or nil if there are none. The caller must not modify the result.
 func (l *Log) Crashes() *xds.Crashes {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -48,7 +48,7 @@ func TestKilledContainerCountsButNotAStopOrAReboot(t *testing.T) {
 func TestOnlyTheLastCrashesAreKept(t *testing.T) {
 	var l Log
 	for i := range 25 {
-		if err := l.exited(fmt.Errorf("exit status %d", i), time.Minute); err != nil {
+		if err := l.recordExit(fmt.Errorf("exit status %d", i), time.Minute); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,7 +80,7 @@ func TestHangIsToldFromWork(t *testing.T) {
 			if time.Since(began) != c.want || (err == nil) != c.answers {
 				t.Errorf("%s: %v after %v", c.name, err, time.Since(began))
 			}
-			if err != nil && (l.exited(err, 0) != nil || !l.Crashes().Newest().Hung) {
+			if err != nil && (l.recordExit(err, 0) != nil || !l.Crashes().Newest().Hung) {
 				t.Errorf("%s: recorded as %+v", c.name, l.Crashes())
 			}
 		})
@@ -100,7 +100,7 @@ func TestHungProcessIsKilledAndReported(t *testing.T) {
 		b, err := os.ReadFile(filepath.Join(p.Dir, BootstrapFile))
 		bootstraps <- string(b)
 		if l.Crashes() == nil {
-			return errors.Join(err, hang{time.Minute})
+			return errors.Join(err, hangError{time.Minute})
 		}
 		return nil
 	}

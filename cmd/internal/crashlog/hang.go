@@ -12,21 +12,21 @@ import (
 	"time"
 )
 
-// Envoy's main thread answers the admin interface and loads the configuration, which can take minutes on a slow node.
-// So a silent Envoy hangs if that thread does nothing, or if it works for much longer than that. Envoy's own watchdog
-// covers its workers (see xds.Bootstrap).
+// Envoy's main thread serves the admin interface, and also loads the configuration, which can take minutes on a slow
+// node. An Envoy that does not respond therefore counts as hung only if that thread is idle, or stays busy for much
+// longer than loading takes. Envoy's own watchdog covers the worker threads (see xds.Bootstrap).
 //
-// Probes are counted instead of seconds, so that a pause of the whole machine kills nothing.
+// The limits count probes instead of seconds, so that a pause of the whole machine does not kill Envoy.
 const (
 	probeInterval = 5 * time.Second
-	idleProbes    = 12 // a minute
-	busyProbes    = 60 // five minutes, and twice as long after each hang, so that even the slowest start ends
+	maxIdleProbes = 12 // a minute
+	maxBusyProbes = 60 // five minutes, doubled after each hang so that even the slowest start can finish
 )
 
-// hang is the error of an Envoy that does not answer.
-type hang struct{ silent time.Duration }
+// hangError means that Envoy's admin interface stopped responding.
+type hangError struct{ silence time.Duration }
 
-func (h hang) Error() string { return fmt.Sprintf("it did not answer for %v", h.silent) }
+func (h hangError) Error() string { return fmt.Sprintf("it did not answer for %v", h.silence) }
 
 // watchForHang returns an error if the Envoy with the given admin socket hangs, and nil when ctx ends.
 func (l *Log) watchForHang(ctx context.Context, pid int, socket string) error {
@@ -34,16 +34,17 @@ func (l *Log) watchForHang(ctx context.Context, pid int, socket string) error {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}}
 	defer admin.CloseIdleConnections()
-	if len(socket) > longestSocket { // it cannot be asked, so its silence means nothing
+	if len(socket) > maxSocketPathLen { // the socket cannot be dialed, so a failed probe would mean nothing
 		return nil
 	}
-	return l.watch(ctx, func(ctx context.Context) bool { return answers(ctx, admin) },
+	return l.watch(ctx, func(ctx context.Context) bool { return adminResponds(ctx, admin) },
 		func() string { return mainThreadTime(pid) })
 }
 
-// watch implements watchForHang. cpu returns a value that changes while the main thread works, or "" if that is unknown.
+// watch implements watchForHang. cpu returns a value that changes while the main thread is busy, or "" if the CPU time
+// is unknown.
 func (l *Log) watch(ctx context.Context, answers func(context.Context) bool, cpu func() string) error {
-	limit := busyProbes << l.hangs()
+	limit := maxBusyProbes << l.countHangs()
 	for silent, idle, used := 0, 0, ""; ctx.Err() == nil; {
 		probe, cancel := context.WithTimeout(ctx, probeInterval)
 		answered := answers(probe)
@@ -57,15 +58,15 @@ func (l *Log) watch(ctx context.Context, answers func(context.Context) bool, cpu
 		if answered || used == "" || used != before {
 			idle = 0
 		}
-		if ctx.Err() == nil && (idle >= idleProbes || silent >= limit) {
-			return hang{time.Duration(silent) * probeInterval}
+		if ctx.Err() == nil && (idle >= maxIdleProbes || silent >= limit) {
+			return hangError{time.Duration(silent) * probeInterval}
 		}
 	}
 	return nil
 }
 
-// hangs returns how many of the last crashes were hangs.
-func (l *Log) hangs() (n int) {
+// countHangs returns how many of the recent crashes were hangs.
+func (l *Log) countHangs() (n int) {
 	if c := l.Crashes(); c != nil {
 		for _, crash := range c.Last {
 			if crash.Hung {
@@ -76,11 +77,11 @@ func (l *Log) hangs() (n int) {
 	return n
 }
 
-// longestSocket is the length of the longest path that the address of a Unix socket holds.
-const longestSocket = len(syscall.RawSockaddrUnix{}.Path) - 1
+// maxSocketPathLen is the length of the longest path that fits into a Unix socket address.
+const maxSocketPathLen = len(syscall.RawSockaddrUnix{}.Path) - 1
 
-// answers reports whether the admin interface answers, whether or not Envoy is ready.
-func answers(ctx context.Context, admin http.RoundTripper) bool {
+// adminResponds reports whether the admin interface responds, whether or not Envoy is ready.
+func adminResponds(ctx context.Context, admin http.RoundTripper) bool {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/ready", nil)
 	if err != nil {
 		return false
@@ -89,12 +90,12 @@ func answers(ctx context.Context, admin http.RoundTripper) bool {
 	if err != nil {
 		return false
 	}
-	_, _ = io.Copy(io.Discard, resp.Body) // so that the connection is used again
+	_, _ = io.Copy(io.Discard, resp.Body) // drain the body so that the connection is reused
 	_ = resp.Body.Close()
 	return true
 }
 
-// mainThreadTime returns the fields utime and stime of proc_pid_stat(5) for the main thread, "" without procfs.
+// mainThreadTime returns the utime and stime fields of proc_pid_stat(5) for the main thread, or "" without procfs.
 func mainThreadTime(pid int) string {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/stat", pid))
 	fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])

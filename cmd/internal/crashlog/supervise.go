@@ -11,11 +11,11 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// BootstrapFile is the name of Envoy's bootstrap, in the directory of its process.
+// BootstrapFile is the name of Envoy's bootstrap file in the directory of its process.
 const BootstrapFile = "bootstrap.json"
 
-// Supervise writes the bootstrap of an Envoy, and makes its process end if it hangs. After each crash, it writes the
-// bootstrap again, and calls failed if that is not possible.
+// Supervise writes an Envoy's bootstrap file, and arranges for the process to be stopped if it hangs. After each crash,
+// it rewrites the file, and calls failed if that fails.
 func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, failed func(error)) error {
 	write := func() error {
 		c.Crashes = l.Crashes()
@@ -31,7 +31,7 @@ func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, failed fun
 	}
 	p.Watch = func(ctx context.Context, pid int) error { return l.watchForHang(ctx, pid, socket) }
 	p.Exited = func(reason error, lived time.Duration) {
-		if err := errors.Join(l.exited(reason, lived), write()); err != nil {
+		if err := errors.Join(l.recordExit(reason, lived), write()); err != nil {
 			failed(err)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package escape keeps text from controlling a terminal. Names, messages and reasons come from whoever may edit a
-// route, and an escape sequence in them could erase the screen, or forge what it shows.
+// Package escape keeps untrusted text from controlling a terminal. Anyone who may edit a route can choose names,
+// messages and reasons, and an escape sequence in them could erase the screen or forge its contents.
 package escape
 
 import (
@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Text returns s with escapes for control characters other than newline and tab, for characters that change the
-// direction of text, and for invalid bytes. Characters are escaped as in JSON, so that a log in JSON keeps its meaning.
+// Text escapes the control characters in s other than newline and tab, the characters that change the direction of
+// text, and invalid bytes. Characters are escaped as in JSON, so that a JSON log keeps its meaning.
 func Text(s string) string {
 	var b strings.Builder
 	for s != "" {
@@ -35,18 +35,19 @@ func Line(s string) string { return Text(strings.Join(strings.Fields(s), " ")) }
 // Writer returns a writer that passes all text through Text. Each write must consist of whole characters.
 func Writer(w io.Writer) io.Writer { return writer{Exact(w)} }
 
-// Exact returns the writer behind a Writer, for output that programs read. It returns any other writer unchanged.
+// Exact returns the unescaped writer that Writer wrapped, for output that programs read. It returns any other writer
+// unchanged.
 func Exact(w io.Writer) io.Writer {
 	if escaping, ok := w.(writer); ok {
-		return escaping.to
+		return escaping.dst
 	}
 	return w
 }
 
-type writer struct{ to io.Writer }
+type writer struct{ dst io.Writer }
 
 func (w writer) Write(b []byte) (int, error) {
-	if _, err := io.WriteString(w.to, Text(string(b))); err != nil {
+	if _, err := io.WriteString(w.dst, Text(string(b))); err != nil {
 		return 0, err
 	}
 	return len(b), nil

@@ -14,34 +14,34 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/manifest"
 )
 
-// Contents is what files declare.
+// Contents holds the objects that a set of files declares, and the problems found in the files.
 type Contents struct {
-	Objects  []member.Object     // the valid ones, as directory.Decode returns them
+	Objects  []member.Object     // the valid objects, as directory.Decode returns them
 	Problems []member.Problem    // sorted by file and line
-	Refused  map[member.Ref]bool // objects that are declared, but invalid or among Deferred
-	// Places has the file and the line of each of Objects, except for the namespaces that are used but not declared.
+	Refused  map[member.Ref]bool // objects that are declared, but are invalid or in Deferred
+	// Places maps each object in Objects to its file and line. It omits namespaces that are used but not declared.
 	Places       map[member.Ref]string
 	Experimental []member.Ref       // objects that only the CRDs of the experimental channel accept
-	Policies     []manifest.Skipped // policies of other implementations; Problems includes theirs
+	Policies     []manifest.Skipped // policies of other implementations; their problems are in Problems
 	Deferred     []Deferred
 	Unrendered   []Unrendered
 
-	SkippedKinds map[string]int // number of objects by unrelated kind
-	SkippedFiles []string       // files that are no manifests
+	SkippedKinds map[string]int // number of skipped objects of each unrelated kind
+	SkippedFiles []string       // files that are not manifests
 	Charts       int            // number of Helm charts that the manifests install
 
-	creators  []creator
-	variables bool // Flux may substitute them
+	creators      []creator
+	fluxVariables bool // Flux may substitute variables in the manifests
 }
 
 // Deferred is an object that is complete only after a tool has decrypted it, patched it, or substituted its variables.
 type Deferred struct {
-	Ref      member.Ref // zero if it is encrypted too
+	Ref      member.Ref // zero if the object's name is encrypted too
 	Why      string
-	Problems []member.Problem // what to report if the object is needed now
+	Problems []member.Problem // the problems to report if the object is needed in its present form
 }
 
-// Unrendered is a file that may add or change routes in a way that only its tool knows.
+// Unrendered is a file that may add or change routes, but whose effect is unknown without running Helm or kustomize.
 type Unrendered struct {
 	File    string
 	Message string // ends with the remedy
@@ -52,15 +52,16 @@ type loader struct {
 	Contents
 	layout    *layout
 	namespace string
-	seen      map[string]bool // hashes of objects
+	seen      map[string]bool // hashes of the objects loaded so far
 }
 
-// Load parses and validates the files. namespace is that of objects that get no other; "" = default.
+// Load parses and validates the files. namespace applies to objects that get no namespace otherwise; "" means
+// "default".
 func (files Files) Load(namespace string) *Contents {
 	l := &loader{layout: newLayout(files), namespace: namespace, seen: map[string]bool{},
 		Contents: Contents{Refused: map[member.Ref]bool{}, SkippedKinds: map[string]int{},
 			Places: map[member.Ref]string{}}}
-	l.variables = l.layout.flux
+	l.fluxVariables = l.layout.usesFlux
 	parsed := map[string]manifest.File{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if file, ok := l.load(name, files[name]); ok {
@@ -73,17 +74,17 @@ func (files Files) Load(namespace string) *Contents {
 		}
 	}
 	l.Objects, l.Problems = directory.Merge(parsed)
-	l.Problems = slices.Compact(l.Problems) // a base has the same problems in each of its namespaces
+	l.Problems = slices.Compact(l.Problems) // a kustomize base repeats its problems for each of its namespaces
 	return &l.Contents
 }
 
 // load parses a file, and reports whether it is a manifest.
 func (l *loader) load(name string, f File) (manifest.File, bool) {
-	path := absolute(name)
+	path := absPath(name)
 	switch {
 	case f.TooLarge:
 		return manifest.File{Problems: []member.Problem{manifest.TooLarge(name, manifest.MaxFile)}}, true
-	case isKustomization(path) && l.layout.kustomizations[filepath.Dir(path)] != nil:
+	case hasKustomizationName(path) && l.layout.kustomizations[filepath.Dir(path)] != nil:
 		l.addKustomization(name, filepath.Dir(path))
 	case !f.Found:
 		return l.parse(name, f)
@@ -92,15 +93,15 @@ func (l *loader) load(name string, f File) (manifest.File, bool) {
 			l.Unrendered = append(l.Unrendered, Unrendered{name,
 				"it is a template of a chart: check the output of helm template"})
 		}
-	case !l.layout.isInput(path):
+	case !l.layout.isAuxiliary(path):
 		return l.parse(name, f)
 	}
 	return manifest.File{}, false
 }
 
-// parse parses a file once for each namespace that it is put into.
+// parse parses a file once for each namespace that its objects are placed in.
 func (l *loader) parse(name string, f File) (all manifest.File, isManifest bool) {
-	path := absolute(name)
+	path := absPath(name)
 	listed := !f.Found || len(l.layout.includers[path]) > 0
 	placed := l.layout.placementsOf(path)
 	for _, namespace := range placed.namespaces() {
@@ -110,19 +111,20 @@ func (l *loader) parse(name string, f File) (all manifest.File, isManifest bool)
 			return all, false
 		}
 		maps.Copy(l.Refused, file.Refused)
-		all.Entries = append(all.Entries, l.distinct(l.deferPatched(name, file.Entries, placed[namespace]))...)
+		all.Entries = append(all.Entries, l.dropDuplicates(l.deferPatched(name, file.Entries, placed[namespace]))...)
 		all.Problems = append(all.Problems, l.addSkipped(file)...)
 	}
 	return all, true
 }
 
-// mayBeManifest judges a text that cannot be parsed. Zero bytes are a sign of UTF-16.
+// mayBeManifest guesses whether unparsable text was meant as a manifest. Zero bytes are a sign of UTF-16.
 func mayBeManifest(text []byte) bool {
 	return bytes.Contains(text, []byte("apiVersion")) || routingKinds.Match(text) || bytes.Contains(text, []byte{0})
 }
 
-// deferPatched leaves out the routes that a kustomization in one of the directories patches. Without its hostnames or
-// parents, the route of a base would seem to be lost, or in conflict with that of another overlay.
+// deferPatched moves the routes that a kustomization in one of dirs patches from entries to Deferred. Without its
+// patched hostnames or parents, a base's route would seem to be unattached, or to conflict with the route of another
+// overlay.
 func (l *loader) deferPatched(name string, entries []manifest.Entry, dirs []string) []manifest.Entry {
 	return slices.DeleteFunc(entries, func(e manifest.Entry) bool {
 		if !strings.HasSuffix(e.Ref.Kind, "Route") || !l.layout.isPatched(e.Ref, dirs) {
@@ -135,8 +137,9 @@ func (l *loader) deferPatched(name string, entries []manifest.Entry, dirs []stri
 	})
 }
 
-// distinct leaves out the objects that were already declared in the same way. kubectl applies them twice, to no effect.
-func (l *loader) distinct(entries []manifest.Entry) (out []manifest.Entry) {
+// dropDuplicates removes the objects that were already declared identically. kubectl applies a duplicate again, to no
+// effect.
+func (l *loader) dropDuplicates(entries []manifest.Entry) (out []manifest.Entry) {
 	for _, e := range entries {
 		if l.seen[e.Hash] {
 			continue
@@ -150,7 +153,8 @@ func (l *loader) distinct(entries []manifest.Entry) (out []manifest.Entry) {
 	return out
 }
 
-// addSkipped records the skipped objects of a file, and returns the problems that the repository's tools leave.
+// addSkipped records the skipped objects of a file. It returns the file's problems, except for the problems that SOPS
+// or Flux will resolve.
 func (l *loader) addSkipped(file manifest.File) []member.Problem {
 	solved := map[member.Problem]bool{}
 	for _, s := range file.Skipped {
@@ -160,7 +164,7 @@ func (l *loader) addSkipped(file manifest.File) []member.Problem {
 			l.addCreator(s)
 		case s.Why == manifest.ForeignPolicy:
 			l.Policies = append(l.Policies, s)
-		case s.Why == manifest.Encrypted || l.variables:
+		case s.Why == manifest.Encrypted || l.fluxVariables:
 			l.Deferred = append(l.Deferred, Deferred{s.Ref, whyDeferred(s), s.Problems})
 			for _, p := range s.Problems {
 				solved[p] = true
@@ -178,7 +182,7 @@ func whyDeferred(s manifest.Skipped) string {
 }
 
 func (l *loader) addKustomization(name, dir string) {
-	if fields := l.layout.changes(dir); len(fields) > 0 {
+	if fields := l.layout.routingFields(dir); len(fields) > 0 {
 		l.Unrendered = append(l.Unrendered, Unrendered{name, fmt.Sprintf(
 			"kustomize was not run for its %s: check the output of kubectl kustomize", strings.Join(fields, ", "))})
 	}

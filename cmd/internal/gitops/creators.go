@@ -9,17 +9,17 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/manifest"
 )
 
-// creator is something in the manifests that makes a tool create Services, Secrets or ConfigMaps.
+// creator is a declaration in the manifests that makes a tool create Services, Secrets or ConfigMaps.
 type creator struct {
-	who     string
-	creates member.Ref // an empty field stands for any value
-	release string     // name of a Helm release, which the names of its objects often contain
+	displayName string
+	createdRef  member.Ref // an empty field matches any value
+	release     string     // name of a Helm release; the names of its objects often contain it
 }
 
-// addCreator notes what the controller of a custom resource will create.
+// addCreator records the objects that the controller of a custom resource will create.
 func (l *loader) addCreator(s manifest.Skipped) {
 	add := func(kind, namespace, name string) {
-		l.creators = append(l.creators, creator{who: s.Ref.String(), creates: member.Ref{Kind: kind,
+		l.creators = append(l.creators, creator{displayName: s.Ref.String(), createdRef: member.Ref{Kind: kind,
 			Namespace: namespace, Name: cmp.Or(name, s.Ref.Name)}})
 	}
 	chart := func(namespace string) {
@@ -28,12 +28,12 @@ func (l *loader) addCreator(s manifest.Skipped) {
 	}
 	switch s.Ref.Kind + "." + s.Group {
 	case "Certificate.cert-manager.io":
-		add("Secret", s.Ref.Namespace, field(s.Spec, "secretName"))
+		add("Secret", s.Ref.Namespace, stringAt(s.Spec, "secretName"))
 	case "ExternalSecret.external-secrets.io":
-		add("Secret", s.Ref.Namespace, field(s.Spec, "target", "name"))
+		add("Secret", s.Ref.Namespace, stringAt(s.Spec, "target", "name"))
 	case "ClusterExternalSecret.external-secrets.io":
-		add("Secret", "", cmp.Or(field(s.Spec, "externalSecretSpec", "target", "name"),
-			field(s.Spec, "externalSecretName")))
+		add("Secret", "", cmp.Or(stringAt(s.Spec, "externalSecretSpec", "target", "name"),
+			stringAt(s.Spec, "externalSecretName")))
 	case "SealedSecret.bitnami.com":
 		add("Secret", s.Ref.Namespace, "")
 	case "Bundle.trust.cert-manager.io":
@@ -42,15 +42,15 @@ func (l *loader) addCreator(s manifest.Skipped) {
 	case "ServiceImport.multicluster.x-k8s.io":
 		add("ServiceImport", s.Ref.Namespace, "")
 	case "HelmRelease.helm.toolkit.fluxcd.io", "HelmChart.helm.cattle.io":
-		chart(field(s.Spec, "targetNamespace"))
+		chart(stringAt(s.Spec, "targetNamespace"))
 	case "Application.argoproj.io":
 		if installsChart(s.Spec) {
-			chart(field(s.Spec, "destination", "namespace"))
+			chart(stringAt(s.Spec, "destination", "namespace"))
 		}
 	}
 }
 
-// installsChart reports whether a source of an Application of Argo CD is a chart.
+// installsChart reports whether any source of an Argo CD Application is a Helm chart.
 func installsChart(spec map[string]any) bool {
 	sources, _ := spec["sources"].([]any)
 	return slices.ContainsFunc(slices.Concat(sources, []any{spec["source"]}), func(source any) bool {
@@ -65,38 +65,40 @@ func (l *loader) addChart(who, namespace, release string) {
 	}
 }
 
-// addGenerators notes what a kustomization generates. namespace maps a generator's namespace to the final one.
+// addGenerators records the objects that a kustomization generates. namespace maps a generator's own namespace to the
+// effective namespace.
 func (l *loader) addGenerators(file string, k *kustomization, namespace func(own string) string) {
 	for i, g := range slices.Concat(k.ConfigMapGenerator, k.SecretGenerator) {
 		ref := member.Ref{Kind: "Secret", Namespace: namespace(g.Namespace), Name: g.Name}
 		if i < len(k.ConfigMapGenerator) {
 			ref.Kind = "ConfigMap"
 		}
-		l.creators = append(l.creators, creator{who: file, creates: ref})
+		l.creators = append(l.creators, creator{displayName: file, createdRef: ref})
 	}
 	for _, chart := range k.HelmCharts {
 		l.addChart("the chart "+chart.Name+" of "+file, namespace(chart.Namespace), chart.Name)
 	}
 }
 
-// Origin says where an object that is not among Objects will come from. It returns "" if nothing will create it.
+// Origin describes where an object that is not in Objects will come from. It returns "" if nothing will create the
+// object.
 func (c *Contents) Origin(ref member.Ref) string {
 	for _, s := range c.Deferred {
 		if s.Ref == ref {
 			return s.Why
 		}
 	}
-	if c.variables && strings.Contains(ref.Namespace+ref.Name, "${") {
+	if c.fluxVariables && strings.Contains(ref.Namespace+ref.Name, "${") {
 		return "its name has a variable for Flux"
 	}
 	guess := ""
 	for _, by := range c.creators {
-		switch is := by.creates; {
-		case is.Kind != ref.Kind || !matches(is.Namespace, ref.Namespace) || !matches(is.Name, ref.Name):
+		switch is := by.createdRef; {
+		case is.Kind != ref.Kind || !emptyOrEqual(is.Namespace, ref.Namespace) || !emptyOrEqual(is.Name, ref.Name):
 		case is.Name != "":
-			return by.who + " creates it"
+			return by.displayName + " creates it"
 		case strings.Contains(ref.Name, by.release):
-			guess = by.who + " may create it"
+			guess = by.displayName + " may create it"
 		case guess == "":
 			guess = "a chart that is installed in its namespace may create it"
 		}
@@ -104,4 +106,4 @@ func (c *Contents) Origin(ref member.Ref) string {
 	return guess
 }
 
-func matches(pattern, value string) bool { return pattern == "" || pattern == value }
+func emptyOrEqual(pattern, value string) bool { return pattern == "" || pattern == value }

@@ -16,7 +16,8 @@ import (
 // fluxGroup is the API group of Flux's Kustomizations, which apply a directory of the repository.
 const fluxGroup = "kustomize.toolkit.fluxcd.io"
 
-// kustomization holds the fields of a kustomization.yaml that say what its files are for, and what it adds or changes.
+// kustomization holds the fields of a kustomization.yaml that give the roles of its files, and that add or change
+// objects.
 type kustomization struct {
 	Namespace                           string
 	Resources, Bases, Components        []string
@@ -34,22 +35,22 @@ type kustomization struct {
 	}
 }
 
-func isKustomization(path string) bool {
+func hasKustomizationName(path string) bool {
 	return slices.Contains([]string{"kustomization.yaml", "kustomization.yml", "Kustomization"}, filepath.Base(path))
 }
 
-// layout says what the files of a repository are for. All its keys are absolute paths.
+// layout records the role of each file in a repository. All its map keys are absolute paths.
 type layout struct {
 	files          Files
 	kustomizations map[string]*kustomization // by directory
 	includers      map[string][]includer     // by file or directory
 	patches        map[string][]patch        // by directory
-	inputs         map[string]bool           // patches, values, and the files of generators
-	placements     map[string]placements     // results of placementsOf
-	flux           bool                      // Flux applies the repository, and may substitute variables
+	auxiliaryFiles map[string]bool           // patches, Helm values, and the input files of generators
+	placements     map[string]placements     // cached results of placementsOf
+	usesFlux       bool                      // Flux applies the repository, and may substitute variables
 }
 
-// includer is a kustomization that lists a file or a directory, or a Kustomization of Flux that applies a directory.
+// includer is a kustomization that lists a file or a directory, or a Flux Kustomization that applies a directory.
 type includer struct {
 	dir       string // "" for Flux
 	namespace string
@@ -57,15 +58,16 @@ type includer struct {
 
 func newLayout(files Files) *layout {
 	l := &layout{files: Files{}, kustomizations: map[string]*kustomization{}, includers: map[string][]includer{},
-		patches: map[string][]patch{}, inputs: map[string]bool{}, placements: map[string]placements{}}
+		patches: map[string][]patch{}, auxiliaryFiles: map[string]bool{}, placements: map[string]placements{}}
 	dirs := map[string]bool{}
 	for name, f := range files {
-		path := absolute(name)
+		path := absPath(name)
 		l.files[path] = f
-		for _, dir := range above(path) {
+		for _, dir := range parentDirs(path) {
 			dirs[dir] = true
 		}
-		if k := (&kustomization{}); isKustomization(path) && isKustomize(f.Data) && yaml.Unmarshal(f.Data, k) == nil {
+		if k := (&kustomization{}); hasKustomizationName(path) && hasKustomizeAPIVersion(f.Data) &&
+			yaml.Unmarshal(f.Data, k) == nil {
 			l.addKustomization(filepath.Dir(path), k)
 		}
 	}
@@ -74,21 +76,22 @@ func newLayout(files Files) *layout {
 	}
 	for name, f := range files {
 		if f.Found && bytes.Contains(f.Data, []byte(fluxGroup)) {
-			l.addFlux(manifest.Parse(name, f.Data, "Kustomization").Skipped, dirs)
+			l.addFluxKustomizations(manifest.Parse(name, f.Data, "Kustomization").Skipped, dirs)
 		}
 	}
 	return l
 }
 
-// isKustomize reports whether a file with the name of a kustomization is one. People give that name to Flux's too.
-func isKustomize(data []byte) bool {
+// hasKustomizeAPIVersion reports whether a file has kustomize's apiVersion, or none. The file name is not enough,
+// because people also store Flux Kustomizations in kustomization.yaml.
+func hasKustomizeAPIVersion(data []byte) bool {
 	var head struct{ APIVersion string }
 	return yaml.Unmarshal(data, &head) == nil &&
 		(head.APIVersion == "" || strings.HasPrefix(head.APIVersion, "kustomize.config.k8s.io/"))
 }
 
-// above returns the directories above a path, the nearest first.
-func above(path string) (dirs []string) {
+// parentDirs returns the ancestor directories of a path, nearest first.
+func parentDirs(path string) (dirs []string) {
 	for ; filepath.Dir(path) != path; path = filepath.Dir(path) {
 		dirs = append(dirs, filepath.Dir(path))
 	}
@@ -114,7 +117,7 @@ func (l *layout) addKustomization(dir string, k *kustomization) {
 		inputs = append(append(inputs, chart.ValuesFile), chart.AdditionalValuesFiles...)
 	}
 	for _, name := range inputs {
-		l.inputs[filepath.Join(dir, name)] = true
+		l.auxiliaryFiles[filepath.Join(dir, name)] = true
 	}
 }
 
@@ -127,18 +130,18 @@ func pathOf(change any) string {
 	if path, ok := change.(string); ok {
 		return path
 	}
-	return field(change, "path")
+	return stringAt(change, "path")
 }
 
-// addFlux notes the target namespaces of Flux's Kustomizations. Their paths begin at the root of the repository, which
-// may lie above the directories that were read.
-func (l *layout) addFlux(objects []manifest.Skipped, dirs map[string]bool) {
+// addFluxKustomizations records the target namespaces of Flux Kustomizations. Their paths are relative to the root of
+// the repository, which may lie above the directories that were read.
+func (l *layout) addFluxKustomizations(objects []manifest.Skipped, dirs map[string]bool) {
 	for _, o := range objects {
 		if o.Group != fluxGroup {
 			continue
 		}
-		l.flux = true
-		path, namespace := filepath.Join("/", field(o.Spec, "path")), field(o.Spec, "targetNamespace")
+		l.usesFlux = true
+		path, namespace := filepath.Join("/", stringAt(o.Spec, "path")), stringAt(o.Spec, "targetNamespace")
 		if namespace == "" || strings.Contains(namespace, "${") {
 			continue
 		}
@@ -150,8 +153,9 @@ func (l *layout) addFlux(objects []manifest.Skipped, dirs map[string]bool) {
 	}
 }
 
-// placements maps each namespace that objects are put into, or "" if they keep their own, to the directories of the
-// kustomizations that they pass on the way. A base of several overlays has several.
+// placements maps each namespace that a file's objects are placed in to the directories of the kustomizations that
+// include the file, directly or indirectly. The key "" means that the objects keep their own namespace. A base that
+// several overlays use can have several entries.
 type placements map[string][]string
 
 func (p placements) namespaces() []string { return slices.Sorted(maps.Keys(p)) }
@@ -161,7 +165,7 @@ func (l *layout) placementsOf(path string) placements {
 	if known, ok := l.placements[path]; ok {
 		return known
 	}
-	l.placements[path] = placements{"": nil} // ends a cycle
+	l.placements[path] = placements{"": nil} // stops the recursion if kustomizations form a cycle
 	found := placements{}
 	for _, in := range l.includersOf(path) {
 		for outer, dirs := range l.placementsOf(in.dir) {
@@ -177,12 +181,13 @@ func (l *layout) placementsOf(path string) placements {
 	return l.placements[path]
 }
 
-// includersOf returns what includes a path. Flux includes all that is below a directory without a kustomization.
+// includersOf returns the kustomizations that include a path. If a directory has no kustomization, Flux includes
+// everything below it.
 func (l *layout) includersOf(path string) []includer {
 	if direct := l.includers[path]; len(direct) > 0 || path == "" {
 		return direct
 	}
-	for _, dir := range above(path) {
+	for _, dir := range parentDirs(path) {
 		if l.kustomizations[dir] != nil {
 			return nil
 		}
@@ -193,19 +198,21 @@ func (l *layout) includersOf(path string) []includer {
 	return nil
 }
 
-// isInput reports whether a kustomization reads a file, but not as a manifest.
-func (l *layout) isInput(path string) bool { return l.inputs[path] && len(l.includers[path]) == 0 }
+// isAuxiliary reports whether a kustomization reads a file, but not as a manifest.
+func (l *layout) isAuxiliary(path string) bool {
+	return l.auxiliaryFiles[path] && len(l.includers[path]) == 0
+}
 
 // isTemplate reports whether a file is a template of a Helm chart.
 func (l *layout) isTemplate(path string) bool {
-	return slices.ContainsFunc(above(path), func(dir string) bool {
+	return slices.ContainsFunc(parentDirs(path), func(dir string) bool {
 		_, chart := l.files[filepath.Join(filepath.Dir(dir), "Chart.yaml")]
 		return chart && filepath.Base(dir) == "templates"
 	})
 }
 
-// field returns the string at a path of nested maps, or "".
-func field(value any, path ...string) string {
+// stringAt returns the string at a path of nested maps, or "".
+func stringAt(value any, path ...string) string {
 	for _, name := range path {
 		fields, _ := value.(map[string]any)
 		value = fields[name]

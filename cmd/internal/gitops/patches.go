@@ -14,28 +14,29 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// patch is a patch of a kustomization, as far as needed to tell which objects it may change.
+// patch holds enough of a kustomize patch to tell which objects it may change.
 type patch struct {
-	text   []byte         // text of the patch and of its file
-	target bool           // the patch selects its objects with a target; otherwise its text names one
-	kind   *regexp.Regexp // matches the kinds that the target selects
-	name   *regexp.Regexp
+	text      []byte         // text of the patch and of its file
+	hasTarget bool           // a target selects the objects; otherwise the patch's text names one object
+	kind      *regexp.Regexp // matches the kinds that the target selects
+	name      *regexp.Regexp
 }
 
-// addPatches notes the patches of a kustomization. It needs all files.
+// addPatches records the patches of a kustomization. l.files must already hold all files.
 func (l *layout) addPatches(dir string, k *kustomization) {
 	for _, entry := range k.patches() {
-		text, _ := yaml.Marshal(entry) // it came from YAML
+		text, _ := yaml.Marshal(entry) // cannot fail: the entry was decoded from YAML
 		fields, _ := entry.(map[string]any)
 		text = append(text, l.files[filepath.Join(dir, pathOf(entry))].Data...)
-		l.patches[dir] = append(l.patches[dir], patch{text: text, target: fields["target"] != nil,
-			kind: selector(field(entry, "target", "kind")), name: selector(field(entry, "target", "name"))})
+		l.patches[dir] = append(l.patches[dir], patch{text: text, hasTarget: fields["target"] != nil,
+			kind: compileSelector(stringAt(entry, "target", "kind")),
+			name: compileSelector(stringAt(entry, "target", "name"))})
 	}
 }
 
-// selector compiles a field of a target, which is a regular expression for the whole value. If it is missing or
-// invalid, it selects all.
-func selector(expression string) *regexp.Regexp {
+// compileSelector compiles a field of a patch target, which is a regular expression for the whole value. A missing or
+// invalid expression matches everything.
+func compileSelector(expression string) *regexp.Regexp {
 	compiled, err := regexp.Compile("^(?:" + cmp.Or(expression, ".*") + ")$")
 	if err != nil {
 		return regexp.MustCompile("")
@@ -44,7 +45,7 @@ func selector(expression string) *regexp.Regexp {
 }
 
 func (p patch) mayChange(ref member.Ref) bool {
-	if p.target {
+	if p.hasTarget {
 		return p.kind.MatchString(ref.Kind) && p.name.MatchString(ref.Name)
 	}
 	return bytes.Contains(p.text, []byte(ref.Kind)) && bytes.Contains(p.text, []byte(ref.Name))
@@ -57,16 +58,16 @@ func (l *layout) isPatched(ref member.Ref, dirs []string) bool {
 	})
 }
 
-// routingKinds finds the kinds that decide where a request goes, in a text that is not parsed.
+// routingKinds searches unparsed text for the kinds that affect routing.
 var routingKinds = regexp.MustCompile(`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
 	`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
 	strings.Join(kinds.Names(kinds.OwnEndpoints), "|") + `)\b`)
 
-// changes returns the fields with which the kustomization of a directory may change where requests go.
-func (l *layout) changes(dir string) (fields []string) {
+// routingFields returns the fields of a directory's kustomization that may affect routing.
+func (l *layout) routingFields(dir string) (fields []string) {
 	k := l.kustomizations[dir]
 	patched := slices.ContainsFunc(l.patches[dir], func(p patch) bool {
-		return p.target && p.kind.MatchString("HTTPRoute") || routingKinds.Match(p.text)
+		return p.hasTarget && p.kind.MatchString("HTTPRoute") || routingKinds.Match(p.text)
 	})
 	remote := slices.ContainsFunc(slices.Concat(k.Resources, k.Bases, k.Components), func(name string) bool {
 		return !l.wasRead(filepath.Join(dir, name))

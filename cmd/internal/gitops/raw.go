@@ -19,32 +19,33 @@ import (
 type RawObject struct {
 	manifest.Raw
 	File    string
-	Patched bool // a kustomization may change it
+	Patched bool // a kustomization may patch the object
 }
 
-// RawContents is what files declare, for a reader of other kinds than Fleetgate's.
+// RawContents holds the unvalidated objects that a set of files declares, for callers that read kinds other than
+// Fleetgate's.
 type RawContents struct {
 	Objects   []RawObject
 	Problems  []member.Problem
-	Templates []string // files of charts, which only Helm can read
+	Templates []string // chart templates, which only Helm can render
 	Encrypted []string // files that git-crypt has locked
 }
 
-// LoadRaw returns the objects of some kinds. It places them into namespaces as Load does.
+// LoadRaw returns the objects of the given kinds. It places them into namespaces as Load does.
 func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 	var out RawContents
 	layout := newLayout(files)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		f, path := files[name], absolute(name)
+		f, path := files[name], absPath(name)
 		switch {
 		case f.TooLarge:
 			out.Problems = append(out.Problems, manifest.TooLarge(name, manifest.MaxFile))
-		case isKustomization(path) && isKustomize(f.Data):
+		case hasKustomizationName(path) && hasKustomizeAPIVersion(f.Data):
 		case f.Found && bytes.HasPrefix(f.Data, []byte("\x00GITCRYPT")):
 			out.Encrypted = append(out.Encrypted, name)
 		case f.Found && layout.isTemplate(path):
 			out.Templates = append(out.Templates, name)
-		case !f.Found || !layout.isInput(path):
+		case !f.Found || !layout.isAuxiliary(path):
 			out.parse(layout, name, f, manifest.Options{Raw: true, Kinds: kinds, Namespace: namespace})
 		}
 	}
@@ -52,9 +53,9 @@ func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 	return out
 }
 
-// parse parses a file once for each namespace that it is put into.
+// parse parses a file once for each namespace that its objects are placed in.
 func (c *RawContents) parse(l *layout, name string, f File, base manifest.Options) {
-	path := absolute(name)
+	path := absPath(name)
 	listed := !f.Found || len(l.includers[path]) > 0
 	placed := l.placementsOf(path)
 	for _, namespace := range placed.namespaces() {
@@ -62,7 +63,7 @@ func (c *RawContents) parse(l *layout, name string, f File, base manifest.Option
 		o.Namespace, o.Override = cmp.Or(namespace, base.Namespace), namespace != ""
 		o.Kustomize = len(l.includersOf(path)) > 0
 		file := o.Parse(name, f.Data)
-		if !listed && (file.Foreign || file.Broken && !mayDeclare(f.Data, o.Kinds)) {
+		if !listed && (file.Foreign || file.Broken && !mayDeclareKinds(f.Data, o.Kinds)) {
 			return
 		}
 		c.Problems = append(append(c.Problems, file.Problems...), misspeltKinds(name, f.Data, o.Kinds)...)
@@ -74,7 +75,8 @@ func (c *RawContents) parse(l *layout, name string, f File, base manifest.Option
 
 var kindLine = regexp.MustCompile(`^kind: +["']?([^\s"']+)`)
 
-// misspeltKinds finds objects that would be skipped as unrelated, although they are meant as one of the kinds.
+// misspeltKinds returns a problem for each object whose kind is a misspelling of one of kinds. The object would
+// otherwise be skipped as unrelated.
 func misspeltKinds(name string, text []byte, kinds []string) (problems []member.Problem) {
 	number := 0
 	for line := range bytes.Lines(text) {
@@ -92,8 +94,9 @@ func misspeltKinds(name string, text []byte, kinds []string) (problems []member.
 	return problems
 }
 
-// mayDeclare judges a text that cannot be parsed. Zero bytes are a sign of UTF-16.
-func mayDeclare(text []byte, kinds []string) bool {
+// mayDeclareKinds guesses whether unparsable text was meant to declare one of the kinds. Zero bytes are a sign of
+// UTF-16.
+func mayDeclareKinds(text []byte, kinds []string) bool {
 	return bytes.Contains(text, []byte{0}) || bytes.Contains(text, []byte("apiVersion")) &&
 		slices.ContainsFunc(kinds, func(kind string) bool { return bytes.Contains(text, []byte(kind)) })
 }

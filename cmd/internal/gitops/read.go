@@ -1,6 +1,7 @@
-// Package gitops reads the manifests that a command line names. A directory is often a GitOps repository, in which
-// manifests lie among the files of kustomize, Helm, Flux and other tools. The package runs none of these tools. It
-// finds out which files are manifests, which namespaces they get, what the tools will create, and what is unchecked.
+// Package gitops reads the manifests that are named on a command line. A directory is often a GitOps repository, which
+// mixes manifests with the files of kustomize, Helm, Flux and other tools. The package runs none of these tools. It
+// works out which files are manifests, which namespaces their objects get, which objects the tools will create, and
+// which files remain unchecked.
 package gitops
 
 import (
@@ -27,11 +28,12 @@ type File struct {
 // Files maps names to files.
 type Files map[string]File
 
-// Read reads files, "-" for stdin, and in directories the files that the directory source would read.
+// Read reads the named files and directories. The name "-" means stdin. In a directory, it reads the same files as the
+// directory source (package directory).
 func Read(names []string, stdin io.Reader) (Files, error) {
 	r := &reader{files: Files{}, stdin: stdin, visited: map[string]bool{}}
 	for _, name := range names {
-		if err := r.named(name); err != nil {
+		if err := r.readArgument(name); err != nil {
 			return nil, fmt.Errorf("reading manifests: %w", err)
 		}
 	}
@@ -40,11 +42,11 @@ func Read(names []string, stdin io.Reader) (Files, error) {
 
 type reader struct {
 	files   Files
-	stdin   io.Reader       // nil once it was read
+	stdin   io.Reader       // nil once it has been read
 	visited map[string]bool // real paths of directories, because links may form a cycle
 }
 
-func (r *reader) named(name string) (err error) {
+func (r *reader) readArgument(name string) (err error) {
 	if name == "-" {
 		if r.stdin != nil {
 			r.files["stdin"], err = readLimited(r.stdin, 0)
@@ -61,12 +63,12 @@ func (r *reader) named(name string) (err error) {
 	case info.IsDir():
 		return r.walk(name)
 	default:
-		return r.file(filepath.Clean(name), info, false)
+		return r.readFile(filepath.Clean(name), info, false)
 	}
 }
 
 func (r *reader) walk(dir string) error {
-	target, err := filepath.EvalSymlinks(absolute(dir))
+	target, err := filepath.EvalSymlinks(absPath(dir))
 	if err != nil || r.visited[target] {
 		return err
 	}
@@ -76,14 +78,14 @@ func (r *reader) walk(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if err := r.entry(filepath.Join(dir, e.Name())); err != nil {
+		if err := r.readEntry(filepath.Join(dir, e.Name())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *reader) entry(path string) error {
+func (r *reader) readEntry(path string) error {
 	_, known := r.files[path]
 	info, err := os.Stat(path)
 	switch {
@@ -91,18 +93,18 @@ func (r *reader) entry(path string) error {
 		return nil
 	case err == nil && info.IsDir():
 		return r.walk(path)
-	case !directory.IsManifest(path) && !isKustomization(path):
+	case !directory.IsManifest(path) && !hasKustomizationName(path):
 		return nil
 	case err != nil:
 		return err
-	case !info.Mode().IsRegular(): // reading a named pipe could block for ever
+	case !info.Mode().IsRegular(): // reading a named pipe could block forever
 		return fmt.Errorf("%s is not a regular file", path)
 	default:
-		return r.file(path, info, true)
+		return r.readFile(path, info, true)
 	}
 }
 
-func (r *reader) file(path string, info fs.FileInfo, found bool) error {
+func (r *reader) readFile(path string, info fs.FileInfo, found bool) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -119,7 +121,7 @@ func readLimited(from io.Reader, size int64) (File, error) {
 	if size > manifest.MaxFile {
 		return File{TooLarge: true}, nil
 	}
-	var chunks [][]byte // a buffer that grows would need four times the limit to find that a stream exceeds it
+	var chunks [][]byte // a growing buffer would need four times the limit to detect an oversized stream
 	for total, room := int64(0), size+bytes.MinRead; total <= manifest.MaxFile; room = min(2*room, 8<<20) {
 		chunk := make([]byte, room)
 		n, err := io.ReadFull(from, chunk)
@@ -137,8 +139,9 @@ func readLimited(from io.Reader, size int64) (File, error) {
 	return File{TooLarge: true}, nil
 }
 
-// absolute makes paths comparable. It only fails without a working directory, and then no relative path can be read.
-func absolute(path string) string {
+// absPath returns the absolute form of a path, so that paths can be compared. filepath.Abs fails only without a working
+// directory, and then no relative path can be read anyway.
+func absPath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
 	}

@@ -26,7 +26,7 @@ func Print(w io.Writer, template string, value any) error {
 		return err
 	}
 	var tree any
-	if err := json.Unmarshal(text, &tree); err != nil { // unlike encoding/json, it keeps integers as they are
+	if err := json.Unmarshal(text, &tree); err != nil { // unlike encoding/json, this package keeps integers as integers
 		return err
 	}
 	var out bytes.Buffer

@@ -8,46 +8,46 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// A comment on a pull request has limited room.
+// These limits keep the report small enough for a comment on a pull request.
 const (
-	markdownRows = 20
-	markdownCell = 400 // characters
+	maxMarkdownRows = 20
+	maxMarkdownCell = 400 // characters
 )
 
-// Markdown returns the report for a comment on a pull request. All text of users is in code spans, where it cannot
+// Markdown formats the report as a comment on a pull request. All user-supplied text is in code spans, where it cannot
 // become a link, an image, a mention or HTML.
 func (r *Report) Markdown() string {
 	var b strings.Builder
-	b.WriteString("## Fleetgate plan\n\n" + r.invalid().markdown())
+	b.WriteString("## Fleetgate plan\n\n" + r.invalidSection().markdown())
 	for _, c := range r.Clusters {
-		b.WriteString("### Cluster " + code(c.Cluster) + "\n\n" + c.summary(r.Log != nil) + "\n\n")
+		b.WriteString("### Cluster " + codeSpan(c.Cluster) + "\n\n" + c.summary(r.Log != nil) + "\n\n")
 		for _, s := range c.sections() {
 			b.WriteString(s.markdown())
 		}
-		b.WriteString(markdownNotes(c.remarks()))
+		b.WriteString(markdownNotes(c.allNotes()))
 	}
-	b.WriteString(markdownNotes(r.remarks()))
+	b.WriteString(markdownNotes(r.allNotes()))
 	return strings.TrimRight(b.String(), "\n") + "\n"
 }
 
-// markdown has an item for the first cell of each row, and below it one for each other cell that is not empty. In a
-// table, a code span could not hold every text: the meaning of a backslash before a bar differs between renderers.
+// markdown formats a section as a list. Each row becomes an item for its first cell, with a nested item for each other
+// non-empty cell. A table would not be safe, because renderers disagree on the meaning of \| in a code span.
 func (s section) markdown() string {
 	if s.total == 0 {
 		return ""
 	}
 	lines := []string{"**" + s.heading() + "**\n"}
-	for _, row := range s.rows[:min(len(s.rows), markdownRows)] {
+	for _, row := range s.rows[:min(len(s.rows), maxMarkdownRows)] {
 		first := slices.IndexFunc(row, func(cell string) bool { return cell != "" })
 		for i, cell := range row {
 			if i == first {
-				lines = append(lines, "- "+code(cell))
+				lines = append(lines, "- "+codeSpan(cell))
 			} else if cell != "" {
-				lines = append(lines, "  - "+s.head[i]+": "+code(cell))
+				lines = append(lines, "  - "+s.columns[i]+": "+codeSpan(cell))
 			}
 		}
 	}
-	if more := s.total - markdownRows; more > 0 {
+	if more := s.total - maxMarkdownRows; more > 0 {
 		lines = append(lines, fmt.Sprintf("- and %d more", more))
 	}
 	return strings.Join(lines, "\n") + "\n\n"
@@ -58,11 +58,12 @@ func markdownNotes(notes []string) string {
 		"note").markdown()
 }
 
-// code returns a code span of one line, whose delimiter is longer than any run of backticks in the text.
-func code(text string) string {
+// codeSpan returns text as a one-line Markdown code span. The delimiter is longer than any run of backticks in the
+// text.
+func codeSpan(text string) string {
 	text = escape.Line(text)
-	if runes := []rune(text); len(runes) > markdownCell {
-		text = string(runes[:markdownCell]) + "..."
+	if runes := []rune(text); len(runes) > maxMarkdownCell {
+		text = string(runes[:maxMarkdownCell]) + "..."
 	}
 	fence := "`"
 	for strings.Contains(text, fence) {

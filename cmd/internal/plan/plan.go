@@ -1,5 +1,5 @@
-// Package plan holds the command line's half of `fleetgate plan`: it turns manifests into a Proposal, and prints the
-// Results that replicas return. Package planner of the replica computes them.
+// Package plan implements the client side of `fleetgate plan`. It turns manifests into a Proposal, and prints the
+// Results that replicas return. The replica's package planner computes the Results.
 package plan
 
 import (
@@ -13,27 +13,27 @@ import (
 
 // The limits of a Proposal.
 const (
-	MaxObjects = 50_000   // applied and deleted
-	MaxBytes   = 64 << 20 // as JSON
+	MaxObjects = 50_000   // applied and deleted objects together
+	MaxBytes   = 64 << 20 // size of the JSON encoding
 )
 
-// Proposal is a change of one member cluster. It is the first JSON value in the body of POST /v1/plan. If Replay is
-// set, the values after it are of the type accesslog.Entry.
+// Proposal is a proposed change to one member cluster. It is the first JSON value in the body of POST /v1/plan. If
+// Replay is set, the following values are of type accesslog.Entry.
 type Proposal struct {
 	Cluster string      `json:"cluster"`
 	Objects []Object    `json:"objects,omitempty"`
 	Deleted []event.Ref `json:"deleted,omitempty"`
 	Replay  bool        `json:"replay,omitempty"`
-	Gateway string      `json:"gateway,omitempty"` // namespace/name of the one that gets the log's requests, "" = any
+	Gateway string      `json:"gateway,omitempty"` // namespace/name of the Gateway for the log's requests; "" means any
 }
 
-// Object is a valid object of a manifest, with its defaults.
+// Object is a valid object from a manifest, with defaults applied.
 type Object struct {
 	Kind string          `json:"kind"`
 	JSON json.RawMessage `json:"json"`
 	// Place is the file and the line. It is "" for a Namespace that the manifests use, but do not declare.
 	Place string `json:"place,omitempty"`
-	// Unlabel has the labels that the change removes from a Namespace or a Gateway.
+	// Unlabel lists the labels that the change removes from a Namespace or a Gateway.
 	Unlabel []string `json:"unlabel,omitempty"`
 }
 
@@ -47,7 +47,7 @@ type Report struct {
 	Clusters   []Result           `json:"clusters"`
 }
 
-// Result is what a Proposal would do.
+// Result describes the effects that a Proposal would have.
 type Result struct {
 	Cluster     string           `json:"cluster"`
 	Changes     List[Change]     `json:"changes"`
@@ -60,10 +60,10 @@ type Result struct {
 	Notes       []string         `json:"notes,omitempty"`
 }
 
-// MaxItems is the length of the longest List.
+// MaxItems is the most items that a List keeps.
 const MaxItems = 1000
 
-// List holds the first findings of one kind.
+// List holds the first MaxItems findings of one kind, and counts all of them.
 type List[T any] struct {
 	Total int `json:"total"`
 	Items []T `json:"items,omitempty"`
@@ -77,21 +77,22 @@ func (l *List[T]) Add(item T) {
 	}
 }
 
-// Counts are numbers of requests: of the log if there is one, and else of the samples.
+// Counts holds request totals. They refer to the access log if one is replayed, and otherwise to the sample requests.
 type Counts struct {
 	Compared  int `json:"compared"`
 	Different int `json:"different"`
-	// Inferred counts those of Compared whose line has no host, so that it was inferred from the backend.
+	// Inferred counts the compared requests whose log line has no host, so that the host was inferred from the backend.
 	Inferred int `json:"inferred,omitempty"`
-	// Diverted counts those of Compared that get another route today than the one that the log names.
+	// Diverted counts the compared requests whose current route differs from the route that the log names.
 	Diverted int `json:"diverted,omitempty"`
-	// Undecided counts the requests that were not compared, because their lines say too little.
+	// Undecided counts the requests that were not compared, because their log lines lack needed information.
 	Undecided int `json:"undecided,omitempty"`
-	// Unserved counts those that were not compared, because no Gateway has their host before or after the change.
+	// Unserved counts the requests that were not compared, because no Gateway serves their host before or after the
+	// change.
 	Unserved int `json:"unserved,omitempty"`
 }
 
-// Change is what happens to an object.
+// Change describes the creation, change or deletion of one object.
 type Change struct {
 	Action string `json:"action"` // create, change or delete
 	Object string `json:"object"` // Kind namespace/name
@@ -101,22 +102,23 @@ type Change struct {
 type Refusal struct {
 	Object  string `json:"object,omitempty"`
 	Part    string `json:"part,omitempty"`
-	Place   string `json:"place,omitempty"` // "" = it is not in the manifests
+	Place   string `json:"place,omitempty"` // "" if the object is not in the manifests
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
 	Code    string `json:"code,omitempty"` // as in api.Finding
 }
 
-// Request is a request or a connection. The query of one from a log is left out, since it may hold credentials.
+// Request describes an HTTP request or a connection. For a request from a log, the query is omitted, because it may
+// hold credentials.
 type Request struct {
 	Gateway string   `json:"gateway,omitempty"` // namespace/name
 	Method  string   `json:"method,omitempty"`  // "" for a connection
 	URL     string   `json:"url"`
 	Header  []string `json:"header,omitempty"`
-	Line    int      `json:"line,omitempty"` // in the log
+	Line    int      `json:"line,omitempty"` // line number in the log
 }
 
-// String formats a request for people.
+// String formats a request for display.
 func (r Request) String() string {
 	text := strings.TrimSpace(r.Method + " " + r.URL)
 	if len(r.Header) > 0 {
@@ -125,17 +127,18 @@ func (r Request) String() string {
 	return text
 }
 
-// Difference stands for the requests that have the same routes and answers before and after the change.
+// Difference is a group of requests whose answer the change alters. All requests in the group share one route and
+// answer before the change, and one after it.
 type Difference struct {
-	Request Request `json:"request"` // the first of them
+	Request Request `json:"request"` // the first request of the group
 	Count   int     `json:"count"`
 	Before  Answer  `json:"before"`
 	After   Answer  `json:"after"`
-	// Settings names what differs besides the outcomes, such as "response headers".
+	// Settings names the differences other than the outcomes, such as "response headers".
 	Settings []string `json:"settings,omitempty"`
 }
 
-// Answer is what happens to a request. That of ingress-nginx has only a Text.
+// Answer describes how a request is handled. An Answer from ingress-nginx has only Text.
 type Answer struct {
 	Route    string                `json:"route,omitempty"` // Kind namespace/name, rule N, match N
 	Text     string                `json:"text"`
@@ -143,11 +146,11 @@ type Answer struct {
 	Requires []explain.Requirement `json:"requires,omitempty"`
 }
 
-// Contest is a route that does not change, and that wins or loses requests against one of another namespace.
+// Contest describes an unchanged route that wins requests from, or loses requests to, a route in another namespace.
 type Contest struct {
 	Route   string  `json:"route"`
 	Effect  string  `json:"effect"`            // Wins or Loses
-	Against string  `json:"against,omitempty"` // "" = no route
+	Against string  `json:"against,omitempty"` // the competing route; "" if there is none
 	Request Request `json:"request"`
 }
 
@@ -157,9 +160,10 @@ const (
 	Loses = "loses"
 )
 
-// Loss is a check that requests pass today, and that is gone or may be weaker after the change.
+// Loss describes an access check that requests must pass today, and that the change removes or may weaken.
 type Loss struct {
-	// Route answers after the change. For a loss without a Request, it is a Gateway, a ListenerSet or an EnvoyFleet.
+	// Route is the route that serves Request after the change. For a Loss without a Request, it names a Gateway, a
+	// ListenerSet or an EnvoyFleet.
 	Route   string  `json:"route"`
 	Lost    string  `json:"lost"`
 	Request Request `json:"request"`
@@ -169,14 +173,14 @@ type Loss struct {
 type Closing struct {
 	Gateway string `json:"gateway"`
 	Port    string `json:"port"`            // such as 443, or 443/udp
-	Hosts   string `json:"hosts,omitempty"` // server names, "" = any
+	Hosts   string `json:"hosts,omitempty"` // server names; "" means any
 	Why     string `json:"why"`
 }
 
-// Findings are the names of the lists that can make the command fail.
-var Findings = []string{"refused", "protection", "routes", "requests", "connections"}
+// FindingKinds names the lists of a Result that can make the command fail.
+var FindingKinds = []string{"refused", "protection", "routes", "requests", "connections"}
 
-// Has reports whether there is a finding of a kind. Of routes, only those that lose count.
+// Has reports whether the report has a finding of the given kind. For "routes", only routes that lose requests count.
 func (r *Report) Has(finding string) bool {
 	found := finding == "refused" && len(r.Invalid) > 0
 	for _, c := range r.Clusters {

@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// CheckSize returns an error if files are too large for a plan. Validating them would take long.
+// CheckSize returns an error if the files are too large for a plan. It spares the caller the time of validating them.
 func CheckSize(files gitops.Files) error {
 	size, objects := 0, 0
 	for _, f := range files {
@@ -29,12 +29,12 @@ func CheckSize(files gitops.Files) error {
 	return nil
 }
 
-// Propose returns the change that applies manifests, and deletes what only base has. The Report has what is wrong with
-// the files, and no cluster yet.
+// Propose returns the change that applies manifests, and deletes the objects that are only in base. The Report lists
+// the problems in the files, and has no cluster results yet.
 func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 	p, r := Proposal{}, &Report{APIVersion: api.Version, Kind: "Plan", Invalid: []Refusal{}}
-	r.describe(manifests)
-	r.Notes = append(r.Notes, unseen(manifests, base)...)
+	r.addManifestProblems(manifests)
+	r.Notes = append(r.Notes, unlistedChangeNotes(manifests, base)...)
 	labels := map[event.Ref]map[string]string{}
 	for _, o := range base.Objects {
 		if ref := event.Of(o).Ref(); ref.Kind == "Namespace" || ref.Kind == "Gateway" {
@@ -49,12 +49,12 @@ func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 			return p, nil, fmt.Errorf("encoding %s: %w", ref, err)
 		}
 		next := Object{Kind: ref.Kind, JSON: text, Place: manifests.Places[ref]}
-		if labels[ref] != nil && !isWithheld(manifests, ref) {
+		if labels[ref] != nil && !isInvalidOrDeferred(manifests, ref) {
 			next.Unlabel = removedKeys(labels[ref], o.GetLabels())
 		}
 		p.Objects, size = append(p.Objects, next), size+len(text)
 	}
-	p.Deleted = deleted(manifests, base)
+	p.Deleted = deletedObjects(manifests, base)
 	if len(p.Deleted) > 0 && slices.ContainsFunc(r.Invalid, func(i Refusal) bool { return i.Object == "" }) {
 		p.Deleted = nil
 		r.Notes = append(r.Notes, "deletions are left out, because a file that cannot be read may hold the objects")
@@ -79,13 +79,14 @@ func removedKeys(before, after map[string]string) []string {
 	})
 }
 
-// isWithheld reports whether an object is declared, but invalid or incomplete. Its live version then stays.
-func isWithheld(c *gitops.Contents, ref member.Ref) bool {
+// isInvalidOrDeferred reports whether an object is declared, but invalid or incomplete. The plan then leaves the
+// cluster's version of the object unchanged.
+func isInvalidOrDeferred(c *gitops.Contents, ref member.Ref) bool {
 	return c.Refused[ref] || slices.ContainsFunc(c.Deferred, func(d gitops.Deferred) bool { return d.Ref == ref })
 }
 
-// deleted returns the objects that base declares, and that the manifests neither declare nor use.
-func deleted(manifests, base *gitops.Contents) (out []event.Ref) {
+// deletedObjects returns the objects that base declares, and that the manifests neither declare nor use.
+func deletedObjects(manifests, base *gitops.Contents) (out []event.Ref) {
 	kept := map[member.Ref]bool{}
 	for _, o := range manifests.Objects {
 		kept[event.Of(o).Ref()] = true
@@ -100,15 +101,16 @@ func deleted(manifests, base *gitops.Contents) (out []event.Ref) {
 		declared = append(declared, d.Ref)
 	}
 	for _, ref := range declared {
-		if !kept[ref] && ref.Name != "" && !isWithheld(manifests, ref) {
+		if !kept[ref] && ref.Name != "" && !isInvalidOrDeferred(manifests, ref) {
 			kept[ref], out = true, append(out, ref)
 		}
 	}
 	return out
 }
 
-// describe adds what is invalid in manifests, and what only another tool can complete.
-func (r *Report) describe(c *gitops.Contents) {
+// addManifestProblems adds the invalid manifests to the report, and notes for the objects and files that only another
+// tool can complete.
+func (r *Report) addManifestProblems(c *gitops.Contents) {
 	for _, p := range c.Problems {
 		place := p.File
 		if p.Line > 0 {

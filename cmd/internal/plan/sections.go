@@ -7,24 +7,25 @@ import (
 	"strings"
 )
 
-// section is a list of findings as a table, from which both text and Markdown are written.
+// section is a table of findings. Both the text and the Markdown output are rendered from it.
 type section struct {
-	title string
-	total int
-	head  []string
-	rows  [][]string
-	// ofRoutes means that the title counts the routes in the first cells, each of which may have several rows.
-	ofRoutes bool
+	title   string
+	total   int
+	columns []string
+	rows    [][]string
+	// countsRoutes means that the heading counts the distinct routes in the first column, instead of the rows. A route
+	// may have several rows.
+	countsRoutes bool
 }
 
-func (s section) countingRoutes() section {
-	s.ofRoutes = true
+func (s section) withRouteCount() section {
+	s.countsRoutes = true
 	return s
 }
 
-// heading returns the title with the number of what it names.
+// heading returns the title, followed by the number of findings or routes.
 func (s section) heading() string {
-	if !s.ofRoutes {
+	if !s.countsRoutes {
 		return fmt.Sprintf("%s (%d)", s.title, s.total)
 	}
 	routes := map[string]bool{}
@@ -38,21 +39,21 @@ func (s section) heading() string {
 }
 
 func sectionOf[T any](title string, l List[T], row func(T) []string, head ...string) section {
-	s := section{title: title, total: l.Total, head: head}
+	s := section{title: title, total: l.Total, columns: head}
 	for _, item := range l.Items {
 		s.rows = append(s.rows, row(item))
 	}
 	return s
 }
 
-func refusals(title string, l List[Refusal]) section {
+func refusalSection(title string, l List[Refusal]) section {
 	return sectionOf(title, l, func(r Refusal) []string {
-		return []string{join(", ", r.Object, r.Part), r.Place, r.Reason + ": " + r.Message}
+		return []string{joinNonEmpty(", ", r.Object, r.Part), r.Place, r.Reason + ": " + r.Message}
 	}, "object", "file", "why")
 }
 
-func (r *Report) invalid() section {
-	return refusals("Invalid manifests", List[Refusal]{len(r.Invalid), r.Invalid})
+func (r *Report) invalidSection() section {
+	return refusalSection("Invalid manifests", List[Refusal]{len(r.Invalid), r.Invalid})
 }
 
 func (r Result) sections() []section {
@@ -60,13 +61,13 @@ func (r Result) sections() []section {
 		sectionOf("Objects that would change", r.Changes, func(c Change) []string {
 			return []string{c.Action + " " + c.Object}
 		}, "change"),
-		refusals("Objects that would be refused", r.Refused),
+		refusalSection("Objects that would be refused", r.Refused),
 		sectionOf("Routes that would lose protection", r.Protection, func(l Loss) []string {
 			return []string{l.Route, l.Lost, l.Request.String()}
-		}, "route", "loses", "example").countingRoutes(),
+		}, "route", "loses", "example").withRouteCount(),
 		sectionOf("Other teams' routes that would win or lose", r.Routes, func(c Contest) []string {
 			return []string{c.Route, c.Effect + " against " + cmp.Or(c.Against, "no route"), c.Request.String()}
-		}, "route", "effect", "example").countingRoutes(),
+		}, "route", "effect", "example").withRouteCount(),
 		sectionOf("Requests that would be answered differently", r.Requests, Difference.row,
 			"request", "gateway", "log", "before", "after", "differs"),
 		sectionOf("Connections that would close", r.Connections, func(c Closing) []string {
@@ -78,42 +79,42 @@ func (r Result) sections() []section {
 func (d Difference) row() []string {
 	log := ""
 	if d.Request.Line > 0 {
-		log = fmt.Sprintf("%s, first in line %d", count(d.Count, "request"), d.Request.Line)
+		log = fmt.Sprintf("%s, first in line %d", pluralize(d.Count, "request"), d.Request.Line)
 	}
-	return []string{d.Request.String(), d.Request.Gateway, log, join(": ", d.Before.Route, d.Before.Text),
-		join(": ", d.After.Route, d.After.Text), strings.Join(d.Settings, ", ")}
+	return []string{d.Request.String(), d.Request.Gateway, log, joinNonEmpty(": ", d.Before.Route, d.Before.Text),
+		joinNonEmpty(": ", d.After.Route, d.After.Text), strings.Join(d.Settings, ", ")}
 }
 
-// join joins the parts that are not empty.
-func join(separator string, parts ...string) string {
+// joinNonEmpty joins the parts that are not empty.
+func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
 
-func count(n int, noun string) string {
+func pluralize(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// summary counts the findings of a cluster. It has no text of users.
+// summary returns a sentence that counts the findings of a cluster. It contains no user-supplied text.
 func (r Result) summary(replayed bool) string {
 	requests := "samples"
 	if replayed {
 		requests = "requests of the log"
 	}
 	if r.Counts.Compared == 0 && !replayed {
-		return count(r.Changes.Total, "object") + " would change, and no request would be answered differently."
+		return pluralize(r.Changes.Total, "object") + " would change, and no request would be answered differently."
 	}
 	return fmt.Sprintf("%s would change, and %d of %d %s would be answered differently.",
-		count(r.Changes.Total, "object"), r.Counts.Different, r.Counts.Compared, requests)
+		pluralize(r.Changes.Total, "object"), r.Counts.Different, r.Counts.Compared, requests)
 }
 
-// remarks returns the notes of a cluster, after those on the requests whose answers are uncertain.
-func (r Result) remarks() (out []string) {
+// allNotes returns notes on the requests whose answers are uncertain, followed by the cluster's own notes.
+func (r Result) allNotes() (out []string) {
 	add := func(n int, text string) {
 		if n > 0 {
-			out = append(out, count(n, "request")+" "+text)
+			out = append(out, pluralize(n, "request")+" "+text)
 		}
 	}
 	add(r.Counts.Inferred, "had no host in the log, and got the hosts whose routes lead to the logged backend. A host "+
@@ -126,8 +127,8 @@ func (r Result) remarks() (out []string) {
 	return append(out, r.Notes...)
 }
 
-// remarks returns the notes on the files.
-func (r *Report) remarks() (out []string) {
+// allNotes returns notes on the unreadable lines of the log, followed by the notes on the manifests.
+func (r *Report) allNotes() (out []string) {
 	if r.Log == nil || r.Log.Unreadable == 0 {
 		return r.Notes
 	}
@@ -137,7 +138,7 @@ func (r *Report) remarks() (out []string) {
 			lines += ", ..."
 		}
 		out = append(out, fmt.Sprintf("%d of %s of the log cannot be read (%s): %s", f.Count,
-			count(r.Log.Lines, "line"), f.Reason, lines))
+			pluralize(r.Log.Lines, "line"), f.Reason, lines))
 	}
 	return append(out, r.Notes...)
 }

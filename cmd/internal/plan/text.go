@@ -7,22 +7,23 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
 
-// Text returns the report for a terminal.
+// Text formats the report for a terminal.
 func (r *Report) Text() string {
 	var b strings.Builder
-	b.WriteString(r.invalid().text())
+	b.WriteString(r.invalidSection().text())
 	for _, c := range r.Clusters {
 		b.WriteString("Cluster " + escape.Line(c.Cluster) + ": " + c.summary(r.Log != nil) + "\n\n")
 		for _, s := range c.sections() {
 			b.WriteString(s.text())
 		}
-		b.WriteString(textNotes(c.remarks()))
+		b.WriteString(textNotes(c.allNotes()))
 	}
-	b.WriteString(textNotes(r.remarks()))
+	b.WriteString(textNotes(r.allNotes()))
 	return strings.TrimRight(b.String(), "\n") + "\n"
 }
 
-// text has a line for the first cell of each row, and below it one for each other cell that is not empty.
+// text formats a section for a terminal. Each row becomes a line for its first cell, with an indented line for each
+// other non-empty cell.
 func (s section) text() string {
 	if s.total == 0 {
 		return ""
@@ -36,7 +37,7 @@ func (s section) text() string {
 			case first:
 				lines, first = append(lines, "  "+escape.Line(cell)), false
 			default:
-				lines = append(lines, fmt.Sprintf("    %-8s %s", s.head[i]+":", escape.Line(cell)))
+				lines = append(lines, fmt.Sprintf("    %-8s %s", s.columns[i]+":", escape.Line(cell)))
 			}
 		}
 	}

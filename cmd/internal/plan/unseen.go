@@ -15,9 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// unseen returns notes on the objects whose changes a plan does not list, so that an empty plan is not taken for an
-// empty change. It leaves out those that are known to be the same in base.
-func unseen(manifests, base *gitops.Contents) (notes []string) {
+// unlistedChangeNotes returns notes on the objects whose changes a plan does not list, so that nobody mistakes an empty
+// plan for an empty change. It omits the objects that are known to be the same in base.
+func unlistedChangeNotes(manifests, base *gitops.Contents) (notes []string) {
 	before := map[event.Ref]member.Object{}
 	for _, o := range base.Objects {
 		before[event.Of(o).Ref()] = o
@@ -34,15 +34,15 @@ func unseen(manifests, base *gitops.Contents) (notes []string) {
 		}
 	}
 	if len(unlisted) > 0 {
-		notes = append(notes, "used, but never listed as changed: "+byKind(unlisted))
+		notes = append(notes, "used, but never listed as changed: "+formatKindCounts(unlisted))
 	}
 	if len(ignored) > 0 {
-		notes = append(notes, "ignored, as if nothing about them changed: "+byKind(ignored))
+		notes = append(notes, "ignored, as if nothing about them changed: "+formatKindCounts(ignored))
 	}
 	return notes
 }
 
-func byKind(counts map[string]int) string {
+func formatKindCounts(counts map[string]int) string {
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		parts = append(parts, fmt.Sprintf("%s (%d)", kind, counts[kind]))

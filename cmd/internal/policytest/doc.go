@@ -1,3 +1,3 @@
-// Package policytest contains only tests. They send requests through a real Envoy to check what policies do. Manifests
-// pass the schemas of the CRDs, the compiler, assembly and the xDS server, all in the process of the test.
+// Package policytest tests the behavior of policies by sending requests through a real Envoy. It contains only tests.
+// Their manifests go through the CRD schemas, the compiler, assembly and the xDS server, all within the test process.
 package policytest

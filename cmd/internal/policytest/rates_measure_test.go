@@ -20,6 +20,6 @@ func (pages pageRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 // pageOfRates returns the page of Envoy's admin interface that an agent reads for the console.
 func pageOfRates() string {
 	pages := make(pageRecorder, 1)
-	traffic.NewRecent(pages, "http://envoy").Answer(traffic.Question{})
+	traffic.NewRecentCounter(pages, "http://envoy").Answer(traffic.Query{})
 	return <-pages
 }

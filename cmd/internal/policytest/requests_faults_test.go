@@ -17,7 +17,7 @@ import (
 func TestMeasureRequestsFindFaults(t *testing.T) {
 	faults := map[string][]seeded.Fault{
 		"a long X-Forwarded-For yields the balancer": {
-			{File: "translate/envoy/forwarded.go", Right: "tooLong     = `(?:,\\C*){19}`", Wrong: "tooLong = `\\n`"},
+			{File: "translate/envoy/forwarded.go", Right: "tooManyEntries = `(?:,\\C*){19}`", Wrong: "tooManyEntries = `\\n`"},
 			{File: "translate/envoy/edge.go", Right: "detectByRanges(e.trustedSources())",
 				Wrong: "detectByRanges(e.trustedSources())[:1]"}},
 		"an upgrade takes any method": {{File: "translate/envoy/ambiguous.go", Right: "fails(offers(websocket)),"}},
@@ -26,7 +26,7 @@ func TestMeasureRequestsFindFaults(t *testing.T) {
 		"a request has several tokens": {{File: "translate/internal/feature/jwt.go",
 			Right: "requireSingleToken(g, shared)"}},
 		"a route removes headers before the Gateway's checks": {{File: "translate/assemble/inherit.go",
-			Right: "case removes && g.policies.planned:", Wrong: "case false:"}},
+			Right: "case removes && g.policies.hasHeaderPlan:", Wrong: "case false:"}},
 	}
 	for _, each := range faults {
 		seeded.Overlay(t, each...) // fails if the source has changed in these places

@@ -19,67 +19,68 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Certificate holds the public facts of the first certificate in a Secret. It is kept so that time can pass without the
-// certificate being parsed again.
+// Certificate holds the public fields of the first certificate in a Secret. Callers keep it so that they can check the
+// validity later without parsing the certificate again.
 type Certificate struct {
 	Secret      record.Key
 	Names       []string
 	Issuer      string
 	From, Until time.Time
-	// Intermediate means that Until is the end of its issuer's certificate, which follows it in the Secret.
+	// Intermediate means that Until is the expiry of the issuer's certificate, which follows the leaf in the Secret.
 	Intermediate bool
 }
 
-// String describes a certificate by its first names and its end.
+// String describes a certificate by its first five names and its expiry.
 func (c Certificate) String() string {
-	return fmt.Sprintf("for %q until %s", c.Names[:min(len(c.Names), 5)], clock(c.Until))
+	return fmt.Sprintf("for %q until %s", c.Names[:min(len(c.Names), 5)], formatTime(c.Until))
 }
 
-// Due returns the time from which a certificate expires soon: when both two weeks and a fifth of its lifetime are no
-// longer left. cert-manager renews with a third left, so its certificates get there only if that fails.
+// Due returns the time after which a certificate counts as expiring soon: less than two weeks and less than a fifth of
+// its lifetime remain. cert-manager renews when a third remains, so its certificates become due only if renewal fails.
 func (c Certificate) Due() time.Time {
 	return c.Until.Add(-min(14*24*time.Hour, c.Until.Sub(c.From)/5))
 }
 
-// At returns the finding about a certificate that is not valid at a time or that expires soon, or nil.
-func (c Certificate) At(now time.Time) *api.Finding {
+// FindingAt returns a finding if the certificate is not valid at the given time or expires soon, and nil otherwise.
+func (c Certificate) FindingAt(now time.Time) *api.Finding {
 	secret, what := refOf(c.Secret, "Secret"), "its certificate"
 	if c.Intermediate {
 		what = "the intermediate certificate in its chain"
 	}
 	switch {
 	case now.After(c.Until):
-		return failure(secret, "CertificateExpired", what+" expired at "+clock(c.Until)+
+		return errorFinding(secret, "CertificateExpired", what+" expired at "+formatTime(c.Until)+
 			", so clients refuse it: renew it")
 	case now.Before(c.From):
-		return failure(secret, "CertificateNotYetValid", "its certificate is valid only from "+clock(c.From)+
+		return errorFinding(secret, "CertificateNotYetValid", "its certificate is valid only from "+formatTime(c.From)+
 			", so clients refuse it: check the clock of its issuer")
 	case now.After(c.Due()):
 		return &api.Finding{Severity: api.SeverityWarning, Subject: secret, Reason: "CertificateExpiresSoon",
-			Message: what + " expires at " + clock(c.Until) + ": renew it"}
+			Message: what + " expires at " + formatTime(c.Until) + ": renew it"}
 	}
 	return nil
 }
 
-func clock(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// Reader returns the certificate in a Secret, and false if it has none.
-type Reader func(secret record.Key) (Certificate, bool)
+// CertificateReader returns the certificate in a Secret, or false if the Secret has none.
+type CertificateReader func(secret record.Key) (Certificate, bool)
 
-// Served returns a Reader of the Secrets that are served. open decrypts them.
-func Served(state *assemble.State, open func(sealed, additional []byte) ([]byte, error)) Reader {
+// ServedCertificates returns a CertificateReader for the Secrets that are currently served. open decrypts a Secret.
+func ServedCertificates(state *assemble.State, open func(sealed, additional []byte) ([]byte, error)) CertificateReader {
 	return func(k record.Key) (Certificate, bool) {
 		served, _ := state.InEffect("", k)
 		sealed, ok := served.Value.(*record.Secret)
 		if !ok {
 			return Certificate{}, false
 		}
-		return Unseal(k, sealed, open)
+		return UnsealCertificate(k, sealed, open)
 	}
 }
 
-// Unseal returns the certificate in the record of a Secret, and false if it has none. open decrypts it.
-func Unseal(k record.Key, s *record.Secret, open func(sealed, additional []byte) ([]byte, error)) (Certificate, bool) {
+// UnsealCertificate returns the certificate in a Secret's record, or false if there is none. open decrypts the record.
+func UnsealCertificate(k record.Key, s *record.Secret,
+	open func(sealed, additional []byte) ([]byte, error)) (Certificate, bool) {
 	if len(s.Sealed) == 0 {
 		return Certificate{}, false
 	}
@@ -87,20 +88,21 @@ func Unseal(k record.Key, s *record.Secret, open func(sealed, additional []byte)
 	if err != nil {
 		return Certificate{}, false
 	}
-	c, ok := Parse(plain)
+	c, ok := ParseCertificate(plain)
 	c.Secret = k
 	return c, ok
 }
 
-// Parse returns the certificate in the decrypted content of a Secret's record, without the field Secret.
-func Parse(plain []byte) (Certificate, bool) {
+// ParseCertificate returns the certificate in the decrypted content of a Secret's record. It leaves the Secret field
+// unset.
+func ParseCertificate(plain []byte) (Certificate, bool) {
 	var secret tlsv3.Secret
 	if proto.Unmarshal(plain, &secret) != nil {
 		return Certificate{}, false
 	}
 	var chain []*x509.Certificate
 	text := secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
-	for block, rest := pem.Decode(text); block != nil && len(chain) < maxChain; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(text); block != nil && len(chain) < maxChainLength; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			chain = append(chain, c)
 		}
@@ -108,23 +110,24 @@ func Parse(plain []byte) (Certificate, bool) {
 	if len(chain) == 0 {
 		return Certificate{}, false
 	}
-	const longest = 253 // of a DNS name
+	const longest = 253 // maximum length of a DNS name
 	leaf := chain[0]
 	issuer := cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String())
 	out := Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > longest }),
 		Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), longest)], ""), From: leaf.NotBefore, Until: leaf.NotAfter}
-	if end := endOfIssuer(chain); !end.IsZero() && end.Before(out.Until) {
+	if end := issuerExpiry(chain); !end.IsZero() && end.Before(out.Until) {
 		out.Until, out.Intermediate = end, true
 	}
 	return out, true
 }
 
-// maxChain bounds the certificates of a Secret that are read.
-const maxChain = 16
+// maxChainLength is the most certificates that are read from one Secret.
+const maxChainLength = 16
 
-// endOfIssuer returns when the last intermediate certificate of a chain ends that may have issued its first, zero =
-// there is none. Roots and the certificates above the issuer do not count, since clients may have their own instead.
-func endOfIssuer(chain []*x509.Certificate) (end time.Time) {
+// issuerExpiry returns the latest expiry among the intermediate certificates that may have issued the leaf of a chain,
+// or the zero time if there are none. Roots and certificates above the issuer do not count, because clients may use
+// their own copies instead.
+func issuerExpiry(chain []*x509.Certificate) (end time.Time) {
 	for _, c := range chain[1:] {
 		if bytes.Equal(c.RawSubject, chain[0].RawIssuer) && !bytes.Equal(c.RawSubject, c.RawIssuer) &&
 			c.NotAfter.After(end) {

@@ -11,16 +11,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Host is a hostname of a route at a listener for many hosts, whose certificate may cover only some of them.
+// Host is a route's hostname on a listener that serves many hostnames. The listener's certificates may not cover every
+// one of them.
 type Host struct {
 	Owner          record.Key // a Gateway or a ListenerSet
 	Listener, Name string
-	// Plain means that the route may be meant only for plain HTTP, which the same Gateway serves too. It has got to this
-	// listener only because that has no hostname, and because the route names no listener.
-	Plain bool
+	// MaybePlainHTTP means that the route may be meant only for plain HTTP, which the same Gateway also serves. The
+	// route is attached to this TLS listener only because the listener has no hostname and the route does not name a
+	// listener.
+	MaybePlainHTTP bool
 }
 
-// HostsOf returns the hosts of a route.
+// HostsOf returns a route's hostnames on the TLS listeners whose own hostname is empty or a wider wildcard.
 func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 	type served struct {
 		gateway  record.Key
@@ -29,7 +31,7 @@ func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 	bindings, plain := state.Bindings(route), map[served]bool{}
 	listeners := make([]record.Listener, len(bindings))
 	for i, b := range bindings {
-		name, declared := b.Listener[strings.LastIndexByte(b.Listener, '/')+1:], Declared(state, ownerOf(b))
+		name, declared := b.Listener[strings.LastIndexByte(b.Listener, '/')+1:], DeclaredListeners(state, ownerOf(b))
 		if at := slices.IndexFunc(declared, func(l record.Listener) bool { return l.Name == name }); at >= 0 {
 			listeners[i] = declared[at]
 		}
@@ -48,7 +50,7 @@ func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 
 func ownerOf(b assemble.Binding) record.Key { return *cmp.Or(b.Set, &b.Gateway) }
 
-// namesListener reports whether a parentRef of a route has the name or the port of a listener.
+// namesListener reports whether any parentRef of the route selects the listener by name or by port.
 func namesListener(state *assemble.State, route record.Key, l record.Listener) bool {
 	served, _ := state.InEffect("", route)
 	r, ok := served.Value.(*record.Route)
@@ -57,25 +59,25 @@ func namesListener(state *assemble.State, route record.Key, l record.Listener) b
 	})
 }
 
-// Declared returns the listeners in the served version of a Gateway or a ListenerSet.
-func Declared(state *assemble.State, k record.Key) []record.Listener {
+// DeclaredListeners returns the listeners in the served version of a Gateway or a ListenerSet.
+func DeclaredListeners(state *assemble.State, k record.Key) []record.Listener {
 	served, _ := state.InEffect("", k)
 	return record.AsGateway(served.Value).Listeners
 }
 
-// Omits reports whether a host belongs to a listener whose certificates cover other hosts, but not this one. If they
-// cover none, Findings reports that.
-func (l Listener) Omits(h Host) bool {
-	return l.Name == h.Listener && len(l.offered(h.Name)) == 0 && len(l.offered(l.Hostname)) > 0
+// LacksCertFor reports whether h belongs to this listener, and the listener's certificates cover other hosts but not h.
+// A listener whose certificates cover no host at all is reported by Findings instead.
+func (l Listener) LacksCertFor(h Host) bool {
+	return l.Name == h.Listener && len(l.certificatesFor(h.Name)) == 0 && len(l.certificatesFor(l.Hostname)) > 0
 }
 
-// OfHosts returns one finding about the hosts that a listener omits, or nothing. If all of them are served without TLS
-// too, it is a warning. Otherwise it is an error about the others.
-func (l Listener) OfHosts(hosts []Host) []api.Finding {
-	omitted := map[bool][]string{} // by Host.Plain
+// HostFindings returns at most one finding, about the hosts for which the listener lacks a certificate. The finding is
+// a warning if all uncovered hosts may be meant for plain HTTP. Otherwise it is an error about the hosts that need TLS.
+func (l Listener) HostFindings(hosts []Host) []api.Finding {
+	omitted := map[bool][]string{} // keyed by Host.MaybePlainHTTP
 	for _, h := range hosts {
-		if l.Omits(h) {
-			omitted[h.Plain] = append(omitted[h.Plain], h.Name)
+		if l.LacksCertFor(h) {
+			omitted[h.MaybePlainHTTP] = append(omitted[h.MaybePlainHTTP], h.Name)
 		}
 	}
 	if len(omitted) == 0 {
@@ -84,7 +86,7 @@ func (l Listener) OfHosts(hosts []Host) []api.Finding {
 	plain := omitted[false] == nil
 	names := omitted[plain]
 	slices.Sort(names)
-	f := l.notCovered(names[0])
+	f := l.notCoveredFinding(names[0])
 	if n := len(slices.Compact(names)); n > 1 {
 		f.Message += fmt.Sprintf(" and %d more", n-1)
 	}

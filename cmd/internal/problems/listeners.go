@@ -16,8 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxNames bounds the names of a certificate that are shown.
-const maxNames = 100
+// maxShownNames limits how many of a certificate's names are shown.
+const maxShownNames = 100
 
 // Listener is a listener that has certificates, or that does not forward requests.
 type Listener struct {
@@ -25,39 +25,41 @@ type Listener struct {
 	Name, Hostname string
 	Port           int32
 	Certificates   []Certificate // nil if any of them cannot be read
-	// Invalid is why it does not forward requests, in the words of its conditions; nil = it does.
+	// Invalid explains why the listener does not forward requests, using the text of its conditions. It is nil if the
+	// listener forwards requests.
 	Invalid *api.Finding
 
-	kinds []string // of the routes that it admits
-	from  string   // the namespaces of these routes, as in record.Allowed
+	routeKinds []string // the route kinds that the listener allows
+	routesFrom string   // the namespaces from which it allows routes, as in record.Allowed
 }
 
-// Admits reports whether a route with some hostnames, none = any, would certainly be attached if it names the listener.
+// Admits reports whether a route with the given hostnames is certain to attach if it names the listener. An empty list
+// of hostnames matches any host.
 func (l Listener) Admits(route api.Ref, hostnames []string) bool {
 	meets := func(host string) bool {
 		return explain.MatchesDomain(l.Hostname, host) || explain.MatchesDomain(host, l.Hostname)
 	}
-	return slices.Contains(l.kinds, route.Kind) &&
-		(l.from == "All" || l.from == "Same" && route.Namespace == l.Owner.Namespace) &&
+	return slices.Contains(l.routeKinds, route.Kind) &&
+		(l.routesFrom == "All" || l.routesFrom == "Same" && route.Namespace == l.Owner.Namespace) &&
 		(l.Hostname == "" || len(hostnames) == 0 || slices.ContainsFunc(hostnames, meets))
 }
 
-// ListenersOf examines the listeners of a Gateway or a ListenerSet of Fleetgate. It returns those about which there may
-// be a finding, now or later.
-func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listener) {
-	kind, listeners, statuses, problems := listenersOf(state, k)
+// ListenersOf examines the listeners of a Gateway or ListenerSet that Fleetgate manages. It returns the listeners that
+// may have a finding now or later: invalid listeners, and listeners with certificates.
+func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (out []Listener) {
+	kind, listeners, statuses, problems := listenersWithStatus(state, k)
 	for _, l := range listeners {
 		i := slices.IndexFunc(statuses, func(s gatewayv1.ListenerStatus) bool { return string(s.Name) == l.Name })
 		if i < 0 {
 			continue
 		}
-		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, kinds: l.Kinds,
-			from: l.Allowed.From}
+		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, routeKinds: l.Kinds,
+			routesFrom: l.Allowed.From}
 		all := statusview.Conditions(statuses[i].Conditions, problems[l.Name])
 		if api.FindCondition(all, "Programmed").Status == "False" {
-			next.Invalid = ofCondition(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
+			next.Invalid = conditionFinding(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
 		} else {
-			next.Certificates = readAll(l.SecretKeys, read)
+			next.Certificates = readCertificates(l.SecretKeys, read)
 		}
 		if next.Invalid != nil || next.Certificates != nil {
 			out = append(out, next)
@@ -66,9 +68,9 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 	return out
 }
 
-// OfCertificates returns the findings about the certificates of some Gateways and ListenerSets, and about some hosts of
-// routes, each of them once.
-func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, read Reader,
+// CertificateFindings checks the certificates of the given Gateways and ListenerSets, and checks that the given route
+// hosts are covered. It returns the findings without duplicates.
+func CertificateFindings(state *assemble.State, owners []record.Key, hosts []Host, read CertificateReader,
 	now time.Time) (out []api.Finding) {
 	for _, k := range owners {
 		for _, l := range ListenersOf(state, k, read) {
@@ -81,14 +83,14 @@ func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, re
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(byOwner), record.Key.Compare) {
 		for _, l := range ListenersOf(state, k, read) {
-			out = append(out, l.OfHosts(byOwner[k])...)
+			out = append(out, l.HostFindings(byOwner[k])...)
 		}
 	}
-	return distinct(out)
+	return dedupeFindings(out)
 }
 
-func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus,
-	_ map[string][]record.Problem) {
+func listenersWithStatus(state *assemble.State, k record.Key) (kind string, _ []record.Listener,
+	_ []gatewayv1.ListenerStatus, _ map[string][]record.Problem) {
 	served, _ := state.InEffect("", k)
 	switch owner := served.Value.(type) {
 	case *record.Gateway:
@@ -101,7 +103,7 @@ func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.L
 	return "", nil, nil, nil
 }
 
-func readAll(secrets []record.Key, read Reader) (out []Certificate) {
+func readCertificates(secrets []record.Key, read CertificateReader) (out []Certificate) {
 	for _, k := range secrets {
 		c, ok := read(k)
 		if !ok {
@@ -112,46 +114,46 @@ func readAll(secrets []record.Key, read Reader) (out []Certificate) {
 	return out
 }
 
-// Findings returns what is wrong with the certificates of a listener at a time, for the clients of a host. The host may
-// be a wildcard, or "" for any.
+// Findings returns the certificate problems that clients of host see on this listener at time now. The host may be a
+// wildcard, or "" for any host.
 func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
-	offered := l.offered(host)
+	offered := l.certificatesFor(host)
 	covered := len(offered) > 0
 	if !covered {
 		offered = l.Certificates
 	}
 	for _, c := range offered {
-		if f := c.At(now); f != nil {
+		if f := c.FindingAt(now); f != nil {
 			out = append(out, *f)
 		}
 	}
 	if covered || len(offered) == 0 {
 		return out
 	}
-	return append(out, l.notCovered(host))
+	return append(out, l.notCoveredFinding(host))
 }
 
-// offered returns the certificates that cover a host, among which Envoy chooses.
-func (l Listener) offered(host string) []Certificate {
+// certificatesFor returns the certificates that cover a host. Envoy chooses one of them.
+func (l Listener) certificatesFor(host string) []Certificate {
 	return slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool {
 		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return covers(name, host) })
 	})
 }
 
-func (l Listener) notCovered(host string) api.Finding {
+func (l Listener) notCoveredFinding(host string) api.Finding {
 	var names []string
 	for _, c := range l.Certificates {
-		names = append(names, c.Names[:min(len(c.Names), maxNames)]...)
+		names = append(names, c.Names[:min(len(c.Names), maxShownNames)]...)
 	}
 	has := fmt.Sprintf("is for %q", names[:min(len(names), 5)])
 	if len(names) == 0 {
 		has = "has no subject alternative name, and browsers ignore the common name"
 	}
-	return *failure(l.Owner, "HostnameNotCovered", fmt.Sprintf(
+	return *errorFinding(l.Owner, "HostnameNotCovered", fmt.Sprintf(
 		"listener %s: its certificate %s, so clients of %s refuse it: issue one for that hostname", l.Name, has, host))
 }
 
-// Failure returns the first error among Findings, or nil.
+// Failure returns the first result of Findings that has error severity, or nil.
 func (l Listener) Failure(host string, now time.Time) *api.Finding {
 	for _, f := range l.Findings(host, now) {
 		if f.Severity == api.SeverityError {
@@ -161,15 +163,15 @@ func (l Listener) Failure(host string, now time.Time) *api.Finding {
 	return nil
 }
 
-// Describe returns the certificates of a listener for users.
+// Describe returns the listener's certificates in the form that the admin API shows.
 func (l Listener) Describe(now time.Time) (out []api.Certificate) {
 	failure := l.Failure(l.Hostname, now)
 	for _, c := range l.Certificates {
 		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
-			Names: append([]string{}, c.Names[:min(len(c.Names), maxNames)]...), NotAfter: c.Until.UTC()}
+			Names: append([]string{}, c.Names[:min(len(c.Names), maxShownNames)]...), NotAfter: c.Until.UTC()}
 		if failure != nil && failure.Subject == l.Owner {
 			next.Problem, next.Severity = failure.Reason, failure.Severity
-		} else if f := c.At(now); f != nil {
+		} else if f := c.FindingAt(now); f != nil {
 			next.Problem, next.Severity = f.Reason, f.Severity
 		}
 		out = append(out, next)
@@ -177,8 +179,9 @@ func (l Listener) Describe(now time.Time) (out []api.Certificate) {
 	return out
 }
 
-// covers reports whether a name in a certificate is valid for a listener's hostname, or for some of the hosts of a
-// wildcard. The wildcard of a certificate stands for one label (RFC 9525, 6.3), that of a listener for any number.
+// covers reports whether a name in a certificate is valid for a listener's hostname. If the hostname is a wildcard, the
+// name only has to match one of its hosts. A certificate's wildcard matches one label (RFC 9525, 6.3), whereas a
+// listener's wildcard matches any number of labels.
 func covers(name, hostname string) bool {
 	name = strings.ToLower(name)
 	if suffix, ok := strings.CutPrefix(hostname, "*"); ok {

@@ -10,8 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// HostGuards returns the AccessPolicies that requests pass before they reach a route, in that order.
-func HostGuards(state *assemble.State, at assemble.Binding) (out []record.Attached) {
+// HostAccessPolicies returns the AccessPolicies that check a request before it reaches a route, in the order in which
+// they run.
+func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []record.Attached) {
 	for _, a := range state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied {
 		if a.Guard != nil && a.ReplacedBy == nil {
 			out = append(out, a.Attached)
@@ -20,10 +21,10 @@ func HostGuards(state *assemble.State, at assemble.Binding) (out []record.Attach
 	return out
 }
 
-// ofLogins returns the first finding of OfGuards among the rules of a route, or nil.
-func ofLogins(state *assemble.State, route *record.Route, bindings []assemble.Binding) *api.Finding {
+// routePasswordFinding calls RemovedPasswordFinding for each rule of a route, and returns the first finding or nil.
+func routePasswordFinding(state *assemble.State, route *record.Route, bindings []assemble.Binding) *api.Finding {
 	for _, at := range bindings {
-		host := HostGuards(state, at)
+		host := HostAccessPolicies(state, at)
 		if len(host)+len(route.Policies) < 2 {
 			continue
 		}
@@ -34,7 +35,7 @@ func ofLogins(state *assemble.State, route *record.Route, bindings []assemble.Bi
 					guards = append(guards, a)
 				}
 			}
-			if f := OfGuards(state, at.Gateway.Cluster, guards); f != nil {
+			if f := RemovedPasswordFinding(state, at.Gateway.Cluster, guards); f != nil {
 				return f
 			}
 		}
@@ -42,16 +43,16 @@ func ofLogins(state *assemble.State, route *record.Route, bindings []assemble.Bi
 	return nil
 }
 
-// OfGuards returns the finding about a password that one of the policies of a request asks for after another has
-// removed it, or nil.
-func OfGuards(state *assemble.State, cluster string, guards []record.Attached) *api.Finding {
-	logins := slices.DeleteFunc(slices.Clone(guards), func(a record.Attached) bool {
-		return !has(a, "authentication.basic")
+// RemovedPasswordFinding returns a finding if one of a request's AccessPolicies requires a basic auth password that an
+// earlier policy has removed from the request. Otherwise it returns nil.
+func RemovedPasswordFinding(state *assemble.State, cluster string, guards []record.Attached) *api.Finding {
+	basicAuth := slices.DeleteFunc(slices.Clone(guards), func(a record.Attached) bool {
+		return !hasSetting(a, "authentication.basic")
 	})
-	for i := 1; i < len(logins); i++ {
-		first, p := logins[i-1].Policy, logins[i].Policy
-		if removesPassword(state, logins[i-1].Key(cluster)) && !has(logins[i], "satisfy") {
-			return failure(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
+	for i := 1; i < len(basicAuth); i++ {
+		first, p := basicAuth[i-1].Policy, basicAuth[i].Policy
+		if removesPassword(state, basicAuth[i-1].Key(cluster)) && !hasSetting(basicAuth[i], "satisfy") {
+			return errorFinding(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
 				"CredentialsRemoved", fmt.Sprintf("it asks for a password that AccessPolicy %s/%s has checked and "+
 					"removed, so it admits nobody: set forwardCredentials there, or keep only one of the two",
 					first.Namespace, first.Name))
@@ -60,7 +61,7 @@ func OfGuards(state *assemble.State, cluster string, guards []record.Attached) *
 	return nil
 }
 
-// removesPassword reports whether the record of a policy says that it does not pass on the password that it checks.
+// removesPassword reports whether a policy checks a basic auth password and does not forward it.
 func removesPassword(state *assemble.State, policy record.Key) bool {
 	served, _ := state.InEffect("", policy)
 	p, ok := served.Value.(*record.Policy)

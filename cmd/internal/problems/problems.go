@@ -1,6 +1,6 @@
-// Package problems finds the causes of failing requests that no condition shows, such as a certificate that clients
-// refuse, a backend without ready endpoints, or a Gateway whose class does not exist. It words each of them once, for
-// all commands, for events and for the console.
+// Package problems finds causes of failing requests that no status condition shows. Examples are a certificate that
+// clients reject, a backend without ready endpoints, and a Gateway whose class does not exist. The commands, events and
+// the console all take their messages for these problems from this package.
 package problems
 
 import (
@@ -14,9 +14,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// OfClass returns the finding about a Gateway whose class does not exist, or nil. Such a Gateway has no status, because
-// it belongs to no controller. A Gateway of another controller's class has no record, and therefore no finding.
-func OfClass(state *assemble.State, k record.Key) *api.Finding {
+// MissingClassFinding returns a finding if a Gateway's class does not exist, and nil otherwise. A Gateway without a
+// class has no status, because it belongs to no controller. A Gateway of another controller's class has no record, and
+// therefore no finding.
+func MissingClassFinding(state *assemble.State, k record.Key) *api.Finding {
 	served, _ := state.InEffect("", k)
 	g, ok := served.Value.(*record.Gateway)
 	if !ok {
@@ -24,7 +25,7 @@ func OfClass(state *assemble.State, k record.Key) *api.Finding {
 	}
 	for _, p := range g.Problems {
 		if p.Condition == "Accepted" && p.Reason == "Pending" { // Below format.Causes, the problem has no code.
-			f := failure(refOf(k, "Gateway"), "ClassNotFound", p.Message)
+			f := errorFinding(refOf(k, "Gateway"), "ClassNotFound", p.Message)
 			f.Code, f.Cause = record.CodeClassNotFound, record.Cause{Kind: "GatewayClass", Name: g.Class}
 			return f
 		}
@@ -32,25 +33,25 @@ func OfClass(state *assemble.State, k record.Key) *api.Finding {
 	return nil
 }
 
-// OfOrphan returns the finding about a Gateway whose class, or a ListenerSet whose Gateway, does not exist; otherwise
-// nil. No controller gives such an object a status.
-func OfOrphan(state *assemble.State, k record.Key) *api.Finding {
+// OrphanFinding returns a finding if a Gateway's class or a ListenerSet's Gateway does not exist, and nil otherwise. No
+// controller writes a status for an orphaned object.
+func OrphanFinding(state *assemble.State, k record.Key) *api.Finding {
 	gateway, exists, isSet := state.ParentOf(k)
 	switch {
 	case !isSet:
-		return OfClass(state, k)
+		return MissingClassFinding(state, k)
 	case exists:
 		return nil
 	}
-	f := failure(refOf(k, "ListenerSet"), "GatewayNotFound", fmt.Sprintf(
+	f := errorFinding(refOf(k, "ListenerSet"), "GatewayNotFound", fmt.Sprintf(
 		"Gateway %s/%s does not exist: create it, or correct parentRef", gateway.Namespace, gateway.Name))
 	f.Code, f.Cause = record.CodeParentNotFound, record.Cause{Namespace: gateway.Namespace, Name: gateway.Name}
 	return f
 }
 
-// OfRefusedGateway returns the finding about a Gateway that is not accepted for a reason of its own, and not for one of
-// its listeners; otherwise nil.
-func OfRefusedGateway(state *assemble.State, k record.Key) *api.Finding {
+// RefusedGatewayFinding returns a finding if a Gateway is not accepted because of the Gateway itself rather than one of
+// its listeners. Otherwise it returns nil.
+func RefusedGatewayFinding(state *assemble.State, k record.Key) *api.Finding {
 	if k.Kind != record.KindGateway {
 		return nil
 	}
@@ -59,21 +60,23 @@ func OfRefusedGateway(state *assemble.State, k record.Key) *api.Finding {
 	if c.Status != "False" || c.Reason == "ListenersNotValid" || c.Severity() != api.SeverityError {
 		return nil
 	}
-	return ofCondition(refOf(k, "Gateway"), c, "")
+	return conditionFinding(refOf(k, "Gateway"), c, "")
 }
 
-// OfParent returns what OfOrphan finds for a parent of a route, or for the Gateway of that parent.
-func OfParent(state *assemble.State, cluster string, p record.Parent) *api.Finding {
+// ParentFinding returns the OrphanFinding of a route's parent. If the parent is a ListenerSet whose Gateway exists, it
+// checks that Gateway.
+func ParentFinding(state *assemble.State, cluster string, p record.Parent) *api.Finding {
 	k := record.Key{Cluster: cluster, Namespace: p.Namespace, Name: p.Name,
 		Kind: map[string]record.Kind{"Gateway": record.KindGateway, "ListenerSet": record.KindListenerSet}[p.Kind]}
 	if gateway, exists, _ := state.ParentOf(k); exists {
 		k = gateway
 	}
-	return OfOrphan(state, k)
+	return OrphanFinding(state, k)
 }
 
-// RefusingPolicies returns the BackendTLSPolicies of a backend that cannot be used because of one of them.
-func RefusingPolicies(state *assemble.State, k record.Key) (out []record.Key) {
+// BlockingTLSPolicies returns a backend's BackendTLSPolicies if one of them makes the backend unusable, and nil
+// otherwise.
+func BlockingTLSPolicies(state *assemble.State, k record.Key) (out []record.Key) {
 	served, _ := state.InEffect("", k)
 	if b, ok := served.Value.(*record.Backend); !ok || !b.Missing || b.TLS == nil || b.Problem != nil {
 		return nil
@@ -89,31 +92,32 @@ func RefusingPolicies(state *assemble.State, k record.Key) (out []record.Key) {
 	return out
 }
 
-const checkPods = "check that its pods run, are ready, and have its targetPort"
+const checkPodsHint = "check that its pods run, are ready, and have its targetPort"
 
-// BackendRef returns the Service, or other backend, of a record.
+// BackendRef returns a reference to the Service or other backend object that a record was compiled from.
 func BackendRef(k record.Key) api.Ref {
 	b := explain.BackendOf(k)
 	return api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name}
 }
 
-// OfEmptyBackend returns the finding about a backend without a ready endpoint. first is one of the n routes that lead
-// to it.
-func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
+// EmptyBackendFinding returns the finding for a backend without a ready endpoint. n is the number of routes that use
+// the backend, and first is the route that the message names.
+func EmptyBackendFinding(k record.Key, first api.Ref, n int) *api.Finding {
 	b, routes := explain.BackendOf(k), fmt.Sprintf("%s %s/%s", first.Kind, first.Namespace, first.Name)
 	if n > 1 {
 		routes += fmt.Sprintf(" and %d more", n-1)
 	}
 	return &api.Finding{Severity: api.SeverityError, Graph: &first, Reason: "NoEndpoints", Subject: BackendRef(k),
-		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: %s", b, routes, checkPods)}
+		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: %s", b, routes, checkPodsHint)}
 }
 
-// ownReasons are those of the errors that this package finds. An edge replica adds the errors of conditions.
+// ownReasons lists the reasons of the errors that this package finds. An edge replica also reports errors from status
+// conditions, which have other reasons.
 var ownReasons = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
 	"ClassNotFound", "GatewayNotFound", "NoBackend", "CredentialsRemoved"}
 
-// ForRollout returns a view in which the failures that no condition shows are warnings. Those who wait for an
-// installation or a rollout must not wait for a backend that its tenant has scaled to zero.
+// ForRollout returns a copy of v in which the failures that no condition shows are downgraded to warnings. A command
+// that waits for an installation or a rollout must not block on a backend that a tenant has scaled to zero.
 func ForRollout(v api.View) api.View {
 	v.Failures, v.Unexamined = slices.Clone(v.Failures), 0
 	for i := range v.Failures {
@@ -124,8 +128,8 @@ func ForRollout(v api.View) api.View {
 	return v
 }
 
-// distinct removes the findings that read the same as an earlier one.
-func distinct(all []api.Finding) []api.Finding {
+// dedupeFindings removes each finding that has the same text as an earlier finding.
+func dedupeFindings(all []api.Finding) []api.Finding {
 	known := map[string]bool{}
 	return slices.DeleteFunc(all, func(f api.Finding) bool {
 		line := f.String()
@@ -135,13 +139,13 @@ func distinct(all []api.Finding) []api.Finding {
 	})
 }
 
-func failure(subject api.Ref, reason, message string) *api.Finding {
+func errorFinding(subject api.Ref, reason, message string) *api.Finding {
 	return &api.Finding{Severity: api.SeverityError, Subject: subject, Reason: reason, Message: message}
 }
 
-// ofCondition returns the error that a condition shows. prefix begins its message.
-func ofCondition(subject api.Ref, c api.Condition, prefix string) *api.Finding {
-	f := failure(subject, c.Reason, prefix+c.Message)
+// conditionFinding converts a condition to an error finding, and prepends prefix to the message.
+func conditionFinding(subject api.Ref, c api.Condition, prefix string) *api.Finding {
+	f := errorFinding(subject, c.Reason, prefix+c.Message)
 	f.Code, f.Cause = c.Code, c.Cause
 	return f
 }

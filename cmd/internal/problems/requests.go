@@ -8,16 +8,16 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 )
 
-// answeredWith500 lists the reasons for which the proxies answer the requests of an HTTPRoute with 500.
-var answeredWith500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind", "InvalidFilter"}
+// reasonsFor500 lists the condition reasons for which proxies answer an HTTPRoute's requests with 500.
+var reasonsFor500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind", "InvalidFilter"}
 
-// statuses has the answers to the requests of an HTTPRoute for the failures that do not lead to 500.
-var statuses = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401"}
+// statusByReason maps a failure's reason to the HTTP status that an HTTPRoute's requests get, if that is not 500.
+var statusByReason = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401"}
 
-// Requests returns the value of api.Parent.Requests for a route of a kind. listener is the failure of a listener of the
-// parent, and backend one that comes after the listeners; either may be nil. They are considered in the order in which
-// a request meets them.
-func Requests(kind string, conditions []api.Condition, listener, backend *api.Finding) string {
+// RequestOutcome returns the value of api.Parent.Requests for a route of the given kind. listener is a failure of the
+// parent's listener, and backend is a failure behind the listener. Either may be nil. Failures are considered in the
+// order in which a request encounters them.
+func RequestOutcome(kind string, conditions []api.Condition, listener, backend *api.Finding) string {
 	accepted, programmed := api.FindCondition(conditions, "Accepted"),
 		api.FindCondition(conditions, api.ConditionProgrammed)
 	answer := func(status, reason string) string {
@@ -36,15 +36,15 @@ func Requests(kind string, conditions []api.Condition, listener, backend *api.Fi
 		return "NotRouted:Overruled"
 	case listener != nil:
 		return "Failed:" + listener.Reason
-	case bad >= 0 && (slices.Contains(answeredWith500, conditions[bad].Reason) ||
-		rootcause.IsClosed(conditions[bad].Reason)):
+	case bad >= 0 && (slices.Contains(reasonsFor500, conditions[bad].Reason) ||
+		rootcause.IsFailClosed(conditions[bad].Reason)):
 		return answer("500", conditions[bad].Reason)
 	case bad >= 0:
 		return "Failed:" + conditions[bad].Reason
 	case backend != nil && backend.Code == codeFilterServerEmpty:
 		return answer("403", backend.Reason)
 	case backend != nil:
-		return answer(cmp.Or(statuses[backend.Reason], "500"), backend.Reason)
+		return answer(cmp.Or(statusByReason[backend.Reason], "500"), backend.Reason)
 	case programmed.Status == "False":
 		return programmed.Reason
 	case programmed.Status != "True":

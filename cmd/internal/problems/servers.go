@@ -17,47 +17,47 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Server is an authorization server that requests must pass.
-type Server struct {
+// AuthServer is an external authorization server that must allow a request.
+type AuthServer struct {
 	Backend record.Key
-	Asker   api.Ref // an AccessPolicy, or an object with an ExternalAuth filter
+	UsedBy  api.Ref // an AccessPolicy, or an object with an ExternalAuth filter
 }
 
-func serverOf(backend record.Key, asker record.Object) Server {
-	return Server{backend, api.Ref{Cluster: backend.Cluster, Kind: asker.Kind, Namespace: asker.Namespace,
+func newAuthServer(backend record.Key, asker record.Object) AuthServer {
+	return AuthServer{backend, api.Ref{Cluster: backend.Cluster, Kind: asker.Kind, Namespace: asker.Namespace,
 		Name: asker.Name}}
 }
 
-// ServersOfGuards returns the authorization servers of some policies.
-func ServersOfGuards(guards []record.Attached) (out []Server) {
+// PolicyAuthServers returns the authorization servers that the given AccessPolicies call.
+func PolicyAuthServers(guards []record.Attached) (out []AuthServer) {
 	for _, a := range guards {
 		if a.Guard == nil {
 			continue
 		}
 		for _, k := range a.Guard.Refs {
 			if k.Kind == record.KindBackend {
-				out = append(out, serverOf(k, a.Policy))
+				out = append(out, newAuthServer(k, a.Policy))
 			}
 		}
 	}
 	return out
 }
 
-// ServersAmong returns those backends of a route that its ExternalAuth filters ask.
-func ServersAmong(backends []record.Key, route record.Object) (out []Server) {
+// AuthServersAmong returns the backends of a route that its ExternalAuth filters call as authorization servers.
+func AuthServersAmong(backends []record.Key, route record.Object) (out []AuthServer) {
 	for _, k := range backends {
 		if k.Role() == record.RoleServer {
-			out = append(out, serverOf(k, route))
+			out = append(out, newAuthServer(k, route))
 		}
 	}
 	return out
 }
 
-// serversOfListener returns the servers that the filters of a listener ask.
-func serversOfListener(owner record.Object, l record.Listener) (out []Server) {
+// listenerAuthServers returns the authorization servers that a listener's filters call.
+func listenerAuthServers(owner record.Object, l record.Listener) (out []AuthServer) {
 	if l.Filters != nil {
 		for _, f := range l.Filters.Run {
-			out = append(out, serverOf(f.Backend, owner))
+			out = append(out, newAuthServer(f.Backend, owner))
 		}
 	}
 	return out
@@ -65,7 +65,7 @@ func serversOfListener(owner record.Object, l record.Listener) (out []Server) {
 
 // servedListeners returns the listeners of a Gateway or a ListenerSet that forward requests.
 func servedListeners(state *assemble.State, k record.Key) (owner record.Object, out []record.Listener) {
-	kind, listeners, statuses, _ := listenersOf(state, k)
+	kind, listeners, statuses, _ := listenersWithStatus(state, k)
 	for _, l := range listeners {
 		if slices.ContainsFunc(statuses, func(s gatewayv1.ListenerStatus) bool {
 			return string(s.Name) == l.Name && !meta.IsStatusConditionFalse(s.Conditions, "Programmed")
@@ -76,52 +76,55 @@ func servedListeners(state *assemble.State, k record.Key) (owner record.Object, 
 	return record.Object{Kind: kind, Namespace: k.Namespace, Name: k.Name}, out
 }
 
-// ServersOf returns the servers that the policies and filters of a route, a Gateway or a ListenerSet ask.
-func ServersOf(state *assemble.State, k record.Key) (out []Server) {
+// AuthServersOf returns the authorization servers that the policies and filters of a route, Gateway or ListenerSet
+// call.
+func AuthServersOf(state *assemble.State, k record.Key) (out []AuthServer) {
 	served, _ := state.InEffect("", k)
 	if route, ok := served.Value.(*record.Route); ok {
-		return serversOfRoute(state, k, route)
+		return routeAuthServers(state, k, route)
 	}
 	owner, listeners := servedListeners(state, k)
 	for _, l := range listeners {
-		out = append(out, serversOfListener(owner, l)...)
+		out = append(out, listenerAuthServers(owner, l)...)
 	}
-	if listeners == nil && k.Kind == record.KindListenerSet { // a Gateway's policies also guard its ListenerSets
+	// A Gateway without served listeners is not skipped, because its policies also protect its ListenerSets.
+	if listeners == nil && k.Kind == record.KindListenerSet {
 		return nil
 	}
-	return append(ServersOfGuards(record.PoliciesIn(served.Value)), out...)
+	return append(PolicyAuthServers(record.PoliciesIn(served.Value)), out...)
 }
 
-func serversOfRoute(state *assemble.State, k record.Key, route *record.Route) []Server {
-	out := ServersOfGuards(slices.DeleteFunc(slices.Clone(route.Policies), func(a record.Attached) bool {
+func routeAuthServers(state *assemble.State, k record.Key, route *record.Route) []AuthServer {
+	out := PolicyAuthServers(slices.DeleteFunc(slices.Clone(route.Policies), func(a record.Attached) bool {
 		return len(a.Rules) == 0
 	}))
-	out = append(out, ServersAmong(state.BackendsOf(k), route.Object)...)
+	out = append(out, AuthServersAmong(state.BackendsOf(k), route.Object)...)
 	if out == nil || len(state.Bindings(k)) == 0 || IsOverruled(state, k) {
 		return nil
 	}
 	return out
 }
 
-// ServersOfFilters returns the servers that the filters of a listener ask.
-func ServersOfFilters(state *assemble.State, at assemble.Binding) []Server {
+// FilterAuthServers returns the authorization servers that the filters of a binding's listener call.
+func FilterAuthServers(state *assemble.State, at assemble.Binding) []AuthServer {
 	served, _ := state.InEffect("", *cmp.Or(at.Set, &at.Gateway))
 	owner := record.AsGateway(served.Value)
 	for _, l := range owner.Listeners {
 		if l.Name == path.Base(at.Listener) {
-			return serversOfListener(owner.Object, l)
+			return listenerAuthServers(owner.Object, l)
 		}
 	}
 	return nil
 }
 
-// ServersAt returns the servers that requests pass at a listener before they reach a route, in that order.
-func ServersAt(state *assemble.State, at assemble.Binding) []Server {
-	return append(ServersOfGuards(HostGuards(state, at)), ServersOfFilters(state, at)...)
+// AuthServersAt returns the authorization servers that check a request on a listener before it reaches a route, in the
+// order in which they are called.
+func AuthServersAt(state *assemble.State, at assemble.Binding) []AuthServer {
+	return append(PolicyAuthServers(HostAccessPolicies(state, at)), FilterAuthServers(state, at)...)
 }
 
-// EntrancesOf returns a binding for each listener of a Gateway or a ListenerSet that forwards requests.
-func EntrancesOf(state *assemble.State, k record.Key) (out []assemble.Binding) {
+// ListenerBindings returns a binding for each listener of a Gateway or ListenerSet that forwards requests.
+func ListenerBindings(state *assemble.State, k record.Key) (out []assemble.Binding) {
 	at := assemble.Binding{Gateway: k}
 	if gateway, _, isSet := state.ParentOf(k); isSet {
 		at.Gateway, at.Set = gateway, &k
@@ -134,22 +137,24 @@ func EntrancesOf(state *assemble.State, k record.Key) (out []assemble.Binding) {
 	return out
 }
 
-// codeFilterServerEmpty is the code of the finding about the server of a filter. Requests get 403 then, and not 503.
+// codeFilterServerEmpty is the finding code for an ExternalAuth filter's server that has no ready endpoint. In that
+// case requests get 403 rather than 503.
 const codeFilterServerEmpty = "FilterServerEmpty"
 
-// Empty returns the finding about a server that has no ready endpoint. others is the number of its other users.
-func (s Server) Empty(others int) *api.Finding {
-	asker := fmt.Sprintf("%s %s/%s", s.Asker.Kind, s.Asker.Namespace, s.Asker.Name)
+// NoEndpointsFinding returns the finding for an authorization server that has no ready endpoint. others is the number
+// of objects besides s.UsedBy that use the server.
+func (s AuthServer) NoEndpointsFinding(others int) *api.Finding {
+	asker := fmt.Sprintf("%s %s/%s", s.UsedBy.Kind, s.UsedBy.Namespace, s.UsedBy.Name)
 	code := ""
-	if s.Asker.Kind != "AccessPolicy" {
+	if s.UsedBy.Kind != "AccessPolicy" {
 		asker, code = "an ExternalAuth filter of "+asker, codeFilterServerEmpty
 	}
 	if others > 0 {
 		asker += fmt.Sprintf(", and is needed by %d more", others)
 	}
-	f := failure(BackendRef(s.Backend), "NoEndpoints", fmt.Sprintf(
+	f := errorFinding(BackendRef(s.Backend), "NoEndpoints", fmt.Sprintf(
 		"%s has no ready endpoint; it is the authorization server of %s: %s", explain.BackendOf(s.Backend), asker,
-		checkPods))
+		checkPodsHint))
 	f.Code = code
 	return f
 }

@@ -18,13 +18,13 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Resource returns an Envoy resource as JSON, and nil for a secret. It removes all inline data, and the values of
-// headers and query parameters that are set or matched, except for plainHeaders.
+// Resource returns an Envoy resource as JSON, or nil if the resource is a secret. It redacts all inline data. It also
+// redacts the values of headers and query parameters that the resource sets or matches, except for nonSecretHeaders.
 func Resource(r resource.Resource) (json.RawMessage, error) {
 	if r.Type == resource.Secret || r.Sealed {
 		return nil, nil
 	}
-	m, err := hidden(resource.URLs[r.Type], slices.Concat(r.Bytes...), false)
+	m, err := decodeAndRedact(resource.URLs[r.Type], slices.Concat(r.Bytes...), false)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", r.Name, err)
 	}
@@ -32,12 +32,13 @@ func Resource(r resource.Resource) (json.RawMessage, error) {
 	return Text(text), err
 }
 
-// plainHeaders are those whose values say how a request is routed, and never who sends it.
-var plainHeaders = []string{":authority", ":method", ":scheme", ":status", "host", "content-type", "connection",
+// nonSecretHeaders lists the headers whose values describe how a request is routed, and never identify the sender.
+var nonSecretHeaders = []string{":authority", ":method", ":scheme", ":status", "host", "content-type", "connection",
 	"upgrade", "alt-svc", "cache-control", "strict-transport-security", "x-forwarded-proto", "x-forwarded-port"}
 
-// hidden decodes a message, and removes what may be secret. A type that is unknown is an error.
-func hidden(url string, b []byte, all bool) (proto.Message, error) {
+// decodeAndRedact decodes a message and removes everything that may be secret. It returns an error for an unknown
+// message type.
+func decodeAndRedact(url string, b []byte, all bool) (proto.Message, error) {
 	typ, err := protoregistry.GlobalTypes.FindMessageByURL(url)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
@@ -46,39 +47,40 @@ func hidden(url string, b []byte, all bool) (proto.Message, error) {
 	if err := proto.Unmarshal(b, m.Interface()); err != nil {
 		return nil, err
 	}
-	return m.Interface(), hide(m, all)
+	return m.Interface(), redactMessage(m, all)
 }
 
-// hide removes what may be secret from a message. With all, that is every text in it.
-func hide(m protoreflect.Message, all bool) (err error) {
+// redactMessage removes everything that may be secret from a message. If all is set, it redacts every string and bytes
+// field.
+func redactMessage(m protoreflect.Message, all bool) (err error) {
 	if packed, ok := m.Interface().(*anypb.Any); ok {
-		return hidePacked(packed, all)
+		return redactAny(packed, all)
 	}
-	name, secret := carriesValue(m)
+	name, secret := hasSecretValue(m)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		err = hideField(m, f, v, all || secret && f.Name() != name || strings.HasPrefix(string(f.Name()), "inline_"))
+		err = redactField(m, f, v, all || secret && f.Name() != name || strings.HasPrefix(string(f.Name()), "inline_"))
 		return err == nil
 	})
 	return err
 }
 
-// hidePacked is like hide, for an Any. An empty one enables a filter as it is. One that cannot be read is removed
-// whole, so that the rest of its resource can still be shown.
-func hidePacked(packed *anypb.Any, all bool) (err error) {
+// redactAny is like redactMessage, for an Any. An empty Any only enables a filter, and is left unchanged. An Any that
+// cannot be decoded is replaced entirely, so that the rest of the resource can still be shown.
+func redactAny(packed *anypb.Any, all bool) (err error) {
 	if packed.TypeUrl == "" && len(packed.Value) == 0 {
 		return nil
 	}
-	inner, err := hidden(packed.TypeUrl, packed.Value, all)
+	inner, err := decodeAndRedact(packed.TypeUrl, packed.Value, all)
 	if err != nil {
-		return packed.MarshalFrom(wrapperspb.String(Mark + " unreadable " + packed.TypeUrl))
+		return packed.MarshalFrom(wrapperspb.String(Placeholder + " unreadable " + packed.TypeUrl))
 	}
 	packed.Value, err = proto.Marshal(inner)
 	return err
 }
 
-// carriesValue reports whether a message has the value of a header or of a query parameter that may be secret, and
-// which of its fields is the name.
-func carriesValue(m protoreflect.Message) (name protoreflect.Name, secret bool) {
+// hasSecretValue reports whether a message holds a header or query parameter whose value may be secret. It also returns
+// the field that holds the name of the header or parameter.
+func hasSecretValue(m protoreflect.Message) (name protoreflect.Name, secret bool) {
 	switch m.Descriptor().Name() {
 	case "HeaderValue":
 		name = "key"
@@ -92,29 +94,29 @@ func carriesValue(m protoreflect.Message) (name protoreflect.Name, secret bool) 
 		return "", false
 	}
 	f := m.Descriptor().Fields().ByName(name)
-	return name, f == nil || !slices.Contains(plainHeaders, strings.ToLower(m.Get(f).String()))
+	return name, f == nil || !slices.Contains(nonSecretHeaders, strings.ToLower(m.Get(f).String()))
 }
 
-func hideField(m protoreflect.Message, f protoreflect.FieldDescriptor, v protoreflect.Value, all bool) (err error) {
+func redactField(m protoreflect.Message, f protoreflect.FieldDescriptor, v protoreflect.Value, all bool) (err error) {
 	switch {
 	case f.IsMap() && f.MapValue().Message() != nil:
 		v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
-			err = hide(v.Message(), all)
+			err = redactMessage(v.Message(), all)
 			return err == nil
 		})
 	case f.IsList() && f.Message() != nil:
 		for i := 0; i < v.List().Len() && err == nil; i++ {
-			err = hide(v.List().Get(i).Message(), all)
+			err = redactMessage(v.List().Get(i).Message(), all)
 		}
 	case f.Message() != nil && !f.IsMap():
-		err = hide(v.Message(), all)
+		err = redactMessage(v.Message(), all)
 	case !all:
 	case f.IsList() || f.IsMap():
 		m.Clear(f)
 	case f.Kind() == protoreflect.StringKind:
-		m.Set(f, protoreflect.ValueOfString(Mark))
+		m.Set(f, protoreflect.ValueOfString(Placeholder))
 	case f.Kind() == protoreflect.BytesKind:
-		m.Set(f, protoreflect.ValueOfBytes([]byte(Mark)))
+		m.Set(f, protoreflect.ValueOfBytes([]byte(Placeholder)))
 	}
 	return err
 }

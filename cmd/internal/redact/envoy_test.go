@@ -47,7 +47,7 @@ func shown(t *testing.T, manifests string) string {
 	for _, g := range state.Gateways() {
 		for _, r := range state.Resources(record.FleetName(g.Cluster, g.Namespace, g.Name)) {
 			text, err := Resource(r)
-			if err != nil || strings.Contains(string(text), Mark+" unreadable") {
+			if err != nil || strings.Contains(string(text), Placeholder+" unreadable") {
 				t.Errorf("%s: %v: %.500s", r.Name, err, text)
 			}
 			all.Write(text)

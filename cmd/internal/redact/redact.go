@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package redact removes secrets from what people are shown or pass on. Fleetgate seals what it reads from Secrets, but
-// users also write tokens into routes, as the values of headers, and passwords into URLs.
+// Package redact removes secrets from output that users see or share. Fleetgate encrypts the data that it reads from
+// Secrets, but users also write tokens into the header values of routes, and passwords into URLs.
 package redact
 
 import (
@@ -9,49 +9,49 @@ import (
 	"regexp"
 )
 
-// Mark stands in place of what was removed.
-const Mark = "[redacted]"
+// Placeholder replaces each redacted value.
+const Placeholder = "[redacted]"
 
-// forms match secrets within a line, and without quotes, so that JSON stays valid. A pattern is tried only where its
-// hint occurs, since most text has none.
-var forms = []struct {
-	hint    string
-	pattern *regexp.Regexp
-	with    string
+// secretPatterns match secrets in text that has no newlines or quotes, so that redacted JSON stays valid. For speed, a
+// pattern is tried only if the text contains its hint.
+var secretPatterns = []struct {
+	hint        string
+	pattern     *regexp.Regexp
+	replacement string
 }{
-	{"eyJ", regexp.MustCompile(`eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*`), Mark}, // a JWT
-	{"Bearer ", regexp.MustCompile(`Bearer [\w.~+/=-]{8,}`), "Bearer " + Mark},
-	{"Basic ", regexp.MustCompile(`Basic [\w+/=]{16,}`), "Basic " + Mark},
-	{"$", regexp.MustCompile(`\$(?:2[abxy]|apr1|[156])\$[\w./$=]{12,}`), Mark}, // hashes of htpasswd
-	{"SHA}", regexp.MustCompile(`\{S?SHA\}[\w+/=]{12,}`), Mark},
-	{"=", regexp.MustCompile(`(?i)((?:password|secret|token|api[-_]?key|signature)=)[^\s\\&]+`), "${1}" + Mark},
-	{"://", regexp.MustCompile(`://[^\s\\/]+@`), "://" + Mark + "@"},
-	// Any parameter of a URL may be a key, or another URL with one. JSON may have an escape for the ampersand.
-	{"?", regexp.MustCompile(`(://[^\s\\?]+\?)(?:[^\s\\]|\\u0026)+`), "${1}" + Mark},
+	{"eyJ", regexp.MustCompile(`eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*`), Placeholder}, // a JWT
+	{"Bearer ", regexp.MustCompile(`Bearer [\w.~+/=-]{8,}`), "Bearer " + Placeholder},
+	{"Basic ", regexp.MustCompile(`Basic [\w+/=]{16,}`), "Basic " + Placeholder},
+	{"$", regexp.MustCompile(`\$(?:2[abxy]|apr1|[156])\$[\w./$=]{12,}`), Placeholder}, // htpasswd hashes
+	{"SHA}", regexp.MustCompile(`\{S?SHA\}[\w+/=]{12,}`), Placeholder},
+	{"=", regexp.MustCompile(`(?i)((?:password|secret|token|api[-_]?key|signature)=)[^\s\\&]+`), "${1}" + Placeholder},
+	{"://", regexp.MustCompile(`://[^\s\\/]+@`), "://" + Placeholder + "@"},
+	// Any URL parameter may be a key, or another URL that contains a key. JSON may escape the ampersand.
+	{"?", regexp.MustCompile(`(://[^\s\\?]+\?)(?:[^\s\\]|\\u0026)+`), "${1}" + Placeholder},
 }
 
-// privateKey matches a key in PEM, also if its end was cut off.
-var privateKey = regexp.MustCompile(
+// privateKeyPattern matches a PEM private key, even a truncated one.
+var privateKeyPattern = regexp.MustCompile(
 	`-----BEGIN [A-Z ]*PRIVATE KEY-----[^"]*?(?:-----END [A-Z ]*PRIVATE KEY-----|(\\?"|\z))`)
 
-// Text removes private keys, tokens and passwords that it recognizes by their form. It is for logs and messages, which
-// should have none in the first place.
+// Text redacts the private keys, tokens and passwords that it recognizes by their format. It is a safety net for logs
+// and messages, which should not contain secrets in the first place.
 func Text(text []byte) []byte {
-	text = privateKey.ReplaceAll(text, []byte(Mark+"${1}"))
+	text = privateKeyPattern.ReplaceAll(text, []byte(Placeholder+"${1}"))
 	out := make([]byte, 0, len(text))
 	for {
 		end := bytes.IndexAny(text, "\"\n")
 		if end < 0 {
-			return append(out, inPiece(text)...)
+			return append(out, redactSegment(text)...)
 		}
-		out, text = append(append(out, inPiece(text[:end])...), text[end]), text[end+1:]
+		out, text = append(append(out, redactSegment(text[:end])...), text[end]), text[end+1:]
 	}
 }
 
-func inPiece(piece []byte) []byte {
-	for _, f := range forms {
+func redactSegment(piece []byte) []byte {
+	for _, f := range secretPatterns {
 		if bytes.Contains(piece, []byte(f.hint)) {
-			piece = f.pattern.ReplaceAll(piece, []byte(f.with))
+			piece = f.pattern.ReplaceAll(piece, []byte(f.replacement))
 		}
 	}
 	return piece

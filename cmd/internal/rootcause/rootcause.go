@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rootcause groups findings by their cause. A broken AccessPolicy shows in the conditions of all that it
-// closes, and a deleted Service in the conditions of all its routes, so one mistake would fill a list of problems.
+// Package rootcause groups findings by their cause. An invalid AccessPolicy shows in the conditions of every object
+// that it makes fail closed, and a deleted Service in the conditions of all its routes. Without grouping, one error
+// would fill the list of problems.
 //
-// It reads only codes and causes. A finding without them stays as it is, as most do below format.Causes.
+// The package reads only codes and causes. A finding without them is left unchanged. Below format.Causes, that applies
+// to most findings.
 package rootcause
 
 import (
@@ -29,23 +31,26 @@ func (f Finding) causeObject() Object {
 	return Object{f.Subject.Cluster, f.Cause.Kind, f.Cause.Namespace, f.Cause.Name}
 }
 
-// IsClosed reports whether the reason of a condition means that an AccessPolicy cannot be enforced, so that all
-// requests are denied.
-func IsClosed(reason string) bool {
+// IsFailClosed reports whether a condition's reason means that an AccessPolicy cannot be enforced, so that all requests
+// are denied.
+func IsFailClosed(reason string) bool {
 	return reason == "InvalidPolicy" || reason == record.ReasonNotEnforced
 }
 
-// IsSecondary reports whether a code means that the cause has a finding of its own, which says what to do.
+// IsSecondary reports whether a code marks a finding whose cause has a finding of its own. The cause's finding tells
+// the user what to do.
 func IsSecondary(code string) bool {
 	return slices.Contains([]string{record.CodePolicyInvalid, record.CodeSectionNotFound, record.CodeListenerClosed,
 		record.CodeParentNotAccepted}, code)
 }
 
-// Fold returns one item for each cause, in their order. read returns the finding of an item. An item that stands for
-// the findings of other objects is replaced by what amend returns for it, for those effects, and for a text to append
-// to its message. That text names the first of the effects.
+// Fold returns one item for each root cause, in the original order. read returns the finding of an item.
+//
+// If findings of other objects were folded into an item, Fold replaces the item with the result of amend. amend
+// receives the item, the folded items (its effects), and a text to append to the item's message. The text names the
+// first effect.
 func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T, text string) T) (out []T) {
-	l := list{findings: make([]Finding, 0, len(all)), folded: make([]bool, len(all)), effects: map[int][]int{}}
+	l := findingList{findings: make([]Finding, 0, len(all)), folded: make([]bool, len(all)), effects: map[int][]int{}}
 	for _, item := range all {
 		l.findings = append(l.findings, read(item))
 	}
@@ -60,40 +65,40 @@ func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T,
 			for _, at := range positions {
 				effects = append(effects, all[at])
 			}
-			item = amend(item, effects, l.describe(i, positions))
+			item = amend(item, effects, l.describeEffects(i, positions))
 		}
 		out = append(out, item)
 	}
 	return out
 }
 
-// list has findings, and by their positions which of them are effects of which.
-type list struct {
+// findingList holds findings, and records by index which findings are effects of which cause.
+type findingList struct {
 	findings []Finding
 	folded   []bool
 	effects  map[int][]int
 }
 
-func (l *list) fold(effect, cause int) {
+func (l *findingList) fold(effect, cause int) {
 	l.folded[effect], l.effects[cause] = true, append(l.effects[cause], effect)
 }
 
-// foldSecondary folds findings into the first finding about their cause. The routes of a closed listener are left out
-// without being counted, because the owner of the listener stands for them.
-func (l *list) foldSecondary() {
-	causes := map[Object]bool{} // Only these are indexed, since a long list may have few secondary findings.
+// foldSecondary folds each secondary finding into the first finding about its cause. The routes of a listener that
+// fails closed are dropped without being counted, because the finding of the listener's owner covers them.
+func (l *findingList) foldSecondary() {
+	causes := map[Object]bool{} // Index only the causes, because a long list may have few secondary findings.
 	for _, f := range l.findings {
 		if IsSecondary(f.Code) {
 			causes[f.causeObject()] = true
 		}
 	}
-	troubled, first, ofSection := map[Object]bool{}, map[Object]int{}, map[Object]int{}
+	hasFinding, first, ofSection := map[Object]bool{}, map[Object]int{}, map[Object]int{}
 	for i, f := range slices.Backward(l.findings) {
 		if !causes[f.Subject] {
 			continue
 		}
-		troubled[f.Subject] = true
-		if !IsClosed(f.Reason) {
+		hasFinding[f.Subject] = true
+		if !IsFailClosed(f.Reason) {
 			first[f.Subject] = i
 		}
 		if f.Code == record.CodeSectionNotFound {
@@ -109,15 +114,16 @@ func (l *list) foldSecondary() {
 		switch {
 		case !IsSecondary(f.Code) || f.Cause == record.Cause{}:
 		case f.Code == record.CodeListenerClosed:
-			l.folded[i] = troubled[cause]
+			l.folded[i] = hasFinding[cause]
 		case found:
 			l.fold(i, at)
 		}
 	}
 }
 
-// foldSameCause keeps one finding about what several objects lack: a backend, a Secret, a grant, a parent and so on.
-func (l *list) foldSameCause() {
+// foldSameCause keeps only one finding when several objects lack the same backend, Secret, ReferenceGrant, parent or
+// other dependency.
+func (l *findingList) foldSameCause() {
 	type key struct {
 		cluster, code string
 		cause         record.Cause
@@ -130,7 +136,9 @@ func (l *list) foldSameCause() {
 		}
 	}
 	for _, positions := range alike {
-		first := slices.MinFunc(positions, func(i, j int) int { // A policy that closes a Gateway says more than a route.
+		// Prefer the finding with the widest impact: a policy that makes a Gateway fail closed matters more than a
+		// route.
+		first := slices.MinFunc(positions, func(i, j int) int {
 			return cmp.Or(l.findings[i].Rank()-l.findings[j].Rank(), l.compare(i, j))
 		})
 		for _, i := range positions {
@@ -141,8 +149,9 @@ func (l *list) foldSameCause() {
 	}
 }
 
-// effectsOf returns the findings about other objects that were folded into a cause, sorted, and then their effects.
-func (l *list) effectsOf(cause int) (out []int) {
+// effectsOf returns the indexes of the findings about other objects that were folded into a cause. Direct effects come
+// first, sorted, followed by the effects of those effects.
+func (l *findingList) effectsOf(cause int) (out []int) {
 	for level := l.effects[cause]; level != nil; {
 		var next []int
 		for _, i := range slices.SortedFunc(slices.Values(level), l.compare) {
@@ -157,7 +166,7 @@ func (l *list) effectsOf(cause int) (out []int) {
 }
 
 // compare orders Gateways first, then ListenerSets, routes and policies.
-func (l *list) compare(i, j int) int {
+func (l *findingList) compare(i, j int) int {
 	rank := func(o Object) int {
 		return slices.IndexFunc([]string{"Gateway", "ListenerSet", "Route", ""},
 			func(kind string) bool { return strings.HasSuffix(o.Kind, kind) })
@@ -167,15 +176,15 @@ func (l *list) compare(i, j int) int {
 		cmp.Compare(a.Kind, b.Kind), i-j)
 }
 
-// describe returns the text that names the effects of a cause.
-func (l *list) describe(cause int, effects []int) string {
+// describeEffects returns the text that names the effects of a cause.
+func (l *findingList) describeEffects(cause int, effects []int) string {
 	objects := map[Object]bool{}
 	for _, i := range effects {
 		objects[l.findings[i].Subject] = true
 	}
 	first, does, more := l.findings[effects[0]].Subject, "also affects", " and"
 	closed := slices.IndexFunc(effects, func(i int) bool {
-		return IsClosed(l.findings[i].Reason) && slices.Contains(l.effects[cause], i)
+		return IsFailClosed(l.findings[i].Reason) && slices.Contains(l.effects[cause], i)
 	})
 	if l.findings[cause].Subject.Kind == record.AccessPolicy && closed >= 0 {
 		first, does, more = l.findings[effects[closed]].Subject, "closes", ", and affects"
@@ -187,17 +196,18 @@ func (l *list) describe(cause int, effects []int) string {
 	return text
 }
 
-// reach has the ranks of the kinds of subjects that are not 0.
-var reach = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "AccessPolicy": -1, "Cluster": 1, "Replica": 2,
-	"Proxy": 3}
+// rankByKind maps the kind of a finding's subject to its rank. Kinds that are not listed have rank 0.
+var rankByKind = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "AccessPolicy": -1, "Cluster": 1,
+	"Replica": 2, "Proxy": 3}
 
-// Rank orders findings by how much they affect, the most first. It is positive for findings that let no request fail by
-// themselves, such as a cluster that is not being read.
+// Rank orders findings by impact: a lower rank affects more requests. The rank is positive for a finding that does not
+// make requests fail by itself, such as a cluster that is not being read.
 func (f Finding) Rank() int {
 	unused := f.Reason == "TargetNotFound" && f.Code != record.CodeSectionNotFound
-	asBefore := f.Reason == "InvalidParameters" && f.Code != record.CodeAddressesUnknown // The Envoys stay as they are.
+	// The Envoys keep running unchanged.
+	asBefore := f.Reason == "InvalidParameters" && f.Code != record.CodeAddressesUnknown
 	if unused || asBefore {
 		return 1
 	}
-	return reach[f.Subject.Kind]
+	return rankByKind[f.Subject.Kind]
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Kubernetes' conditions have no fields for a code and a cause. This file adds both from the problems that assembly has
-// found, also to conditions that were read back from a cluster.
+// Kubernetes conditions have no fields for a code and a cause. This file adds both, from the problems that package
+// assemble has found. That also works for conditions that were read back from a cluster.
 
-// Conditions converts conditions, and adds the codes and the causes of their problems.
+// Conditions converts Kubernetes conditions to API conditions, and adds the codes and causes of the matching problems.
 func Conditions(in []metav1.Condition, problems []record.Problem) []api.Condition {
 	return withCauses(api.Conditions(in), problems)
 }
@@ -39,12 +39,14 @@ func withCauses(conditions []api.Condition, problems []record.Problem) []api.Con
 	return conditions
 }
 
-// commonCause returns the first code among the problems of a condition. It also returns a cause if the finding about
-// that cause can stand for the condition: all problems have that cause, or each cause has a finding of its own.
+// commonCause returns the first code among a condition's problems. It also returns a cause if the finding about that
+// cause can replace the condition. That holds if all problems share the cause, or if every cause has a finding of its
+// own.
 func commonCause(problems []record.Problem) (code string, _ record.Cause) {
 	first, same, secondary := problems[0], true, true
 	for _, p := range problems {
-		if p.Code != record.CodeUnresolvedRefs { // It would let ResolvedRefs stand for the other problems too.
+		// With this code, the ResolvedRefs condition would hide the other problems too.
+		if p.Code != record.CodeUnresolvedRefs {
 			code = cmp.Or(code, p.Code)
 		}
 		same = same && p.Code == first.Code && p.Cause == first.Cause

@@ -1,5 +1,5 @@
-// Package statusview prepares the status of an object for users. The commands, the console, translate and plan all use
-// it, so they give a parent the same name, and choose the same conditions. It is pure.
+// Package statusview prepares the status of an object for display. The commands, the console, translate and plan all
+// use it, so they name parents and choose conditions in the same way. Its functions are pure.
 package statusview
 
 import (
@@ -15,11 +15,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// CaughtUp is the convergence of a fleet whose proxies have everything. A status that is composed with it shows only
-// what is wrong with the object itself.
-var CaughtUp = status.Convergence{Counted: 1, Acked: 1}
+// FullyConverged describes a fleet whose proxies have acknowledged all changes. A status that is built with it shows
+// only the problems of the object itself.
+var FullyConverged = status.Convergence{Counted: 1, Acked: 1}
 
-// Parent returns the entry for a parent of a route, or for an ancestor of a policy. namespace is that of the object.
+// Parent returns the status entry for a route's parent or a policy's ancestor. namespace is the namespace of the route
+// or policy.
 func Parent(ref gatewayv1.ParentReference, namespace string, conditions []metav1.Condition) api.Parent {
 	if ref.Namespace != nil {
 		namespace = string(*ref.Namespace)
@@ -44,8 +45,8 @@ func MissingParent(name string, generation int64) api.Parent {
 	return api.Parent{Parent: name, Conditions: []api.Condition{c.Graded()}}
 }
 
-// Parents returns the entries of a route's status, followed by those of its missing parents. ours reports whether a
-// controller is Fleetgate.
+// Parents returns the entries of a route's status, followed by entries for its missing parents. ours reports whether a
+// controller name belongs to Fleetgate.
 func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 	ours func(gatewayv1.GatewayController) bool) []api.Parent {
 	out := []api.Parent{}
@@ -68,14 +69,14 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 	return out
 }
 
-// ComposedParents is like Parents, with the status that the status writer would write.
+// ComposedParents is like Parents, but uses the status that the status writer would write.
 func ComposedParents(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
 	return Parents(s, status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil),
 		func(gatewayv1.GatewayController) bool { return true })
 }
 
-// ParentWithoutProxies returns the entry for a parent of a route that no proxy has seen. It has the condition
-// api.ConditionProgrammed only if another route is served instead, or if the listener is closed.
+// ParentWithoutProxies returns the entry for a route's parent without considering the state of any proxy. The entry has
+// the condition api.ConditionProgrammed only if another route is served instead, or if the listener fails closed.
 func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Parent {
 	out := Parent(p.Ref, route.Namespace, p.Conditions)
 	never := func(reason, message string) {
@@ -91,7 +92,8 @@ func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Pare
 	return out
 }
 
-// Ancestors returns the entries of a policy's status. The name of an ancestor that is no Gateway begins with its kind.
+// Ancestors returns the entries of a policy's status. If an ancestor is not a Gateway, its name is prefixed with its
+// kind.
 func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 	ours func(gatewayv1.GatewayController) bool) []api.Parent {
 	out := []api.Parent{}
@@ -111,7 +113,7 @@ func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 	return out
 }
 
-// problemsAt returns the problems of a policy at an ancestor, which is named as in api.Parent.
+// problemsAt returns a policy's problems at one ancestor. The ancestor's name has the format of api.Parent.Parent.
 func problemsAt(s assemble.PolicyStatus, ancestor string) []record.Problem {
 	if s.Unserved != nil {
 		return s.Unserved.Problems
@@ -124,7 +126,8 @@ func problemsAt(s assemble.PolicyStatus, ancestor string) []record.Problem {
 	return nil
 }
 
-// PolicyConditions returns the conditions of a policy at its first ancestor with a problem, or else its own.
+// PolicyConditions returns a policy's conditions at the first ancestor that has a problem. If no ancestor has one, it
+// returns the policy's own conditions.
 func PolicyConditions(s assemble.PolicyStatus) []api.Condition {
 	if s.Unserved != nil {
 		return Conditions(s.Unserved.Conditions, s.Unserved.Problems)

@@ -9,13 +9,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// maxAbsentClaims bounds the series of AbsentClaims, whose labels tenants choose.
+// maxAbsentClaims limits the number of series in AbsentClaims, because tenants choose the label values.
 const maxAbsentClaims = 1000
 
-var absentClaims = describe("login_absent_claims_total", "Logins that lacked a claim which their AccessPolicy reads.",
+var absentClaims = newDesc("login_absent_claims_total", "Logins that lacked a claim which their AccessPolicy reads.",
 	[]string{"policy_namespace", "policy", "claim"})
 
-// AbsentClaims counts the logins that lack a claim. Only the agent sees them. The zero value is ready for use.
+// AbsentClaims counts the logins that lack a claim which their AccessPolicy reads. Only the agent sees these logins.
+// The zero value is ready for use.
 type AbsentClaims struct {
 	mu     sync.Mutex
 	counts map[absentClaim]uint64
@@ -23,7 +24,8 @@ type AbsentClaims struct {
 
 type absentClaim struct{ namespace, policy, claim string }
 
-// Add counts a login for a policy, which is NAMESPACE/NAME. Beyond the limit, it counts in a series without labels.
+// Add counts a login that lacks a claim. policy has the form NAMESPACE/NAME. Once there are maxAbsentClaims series, new
+// label values are counted in a series with empty labels.
 func (a *AbsentClaims) Add(policy, claim string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,14 +12,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// A Key names something whose requests Envoy counts. Replicas send keys to agents of other releases, so their form
-// never changes.
+// A Key identifies a port, backend, route or rule whose requests Envoy counts. Replicas send keys to agents of other
+// releases, so the format must never change.
 type Key string
 
 // PortKey returns the key of all HTTP or HTTPS listeners of a port.
 func PortKey(protocol, number string) Key { return Key("port " + protocol + " " + number) }
 
-// BackendKey returns the key of all variants of a backend. It has no port if a route need not name one.
+// BackendKey returns the key that covers all variants of a backend. The key omits the port for kinds of backend that
+// define their own port.
 func BackendKey(kind, namespace, name, port string) Key {
 	if kinds.Named(kind).Is(kinds.OwnPort) {
 		port = ""
@@ -27,32 +28,33 @@ func BackendKey(kind, namespace, name, port string) Key {
 	return Key("backend " + kind + " " + namespace + " " + name + " " + port)
 }
 
-// RouteKey returns the key of a route. Only fleets with routeMetrics count its requests.
+// RouteKey returns the key of a route. Only fleets that enable routeMetrics count requests by route.
 func RouteKey(kind, namespace, name string) Key {
 	return Key("route " + kind + " " + namespace + " " + name)
 }
 
-// RuleKey returns the key of a rule, from that of its route and its index.
+// RuleKey returns the key of a rule, given its route's key and the rule's index.
 func RuleKey(route Key, index string) Key { return route + " " + Key(index) }
 
 // Count is a number of responses.
 type Count struct {
 	Requests uint64 `json:"requests"`
-	Errors   uint64 `json:"errors,omitempty"` // those with a status from 500
+	Errors   uint64 `json:"errors,omitempty"` // responses with a 5xx status
 }
 
-// counts holds no entry without requests.
+// counts maps keys to their responses. Keys without requests have no entry.
 type counts map[Key]Count
 
 func (c counts) add(k Key, n Count) {
 	c[k] = Count{c[k].Requests + n.Requests, c[k].Errors + n.Errors}
 }
 
-// counters holds Envoy's counters of responses by their names, without those that are zero.
+// counters maps the names of Envoy's response counters to their values. Counters that are zero are omitted.
 type counters map[string]uint64
 
-// readCounters does not ask for "usedonly": Envoy marks the counters of routes as unused once an hour, and keeps their
-// values. One that is missing from a reading would seem to gain its whole value before the next.
+// readCounters reads Envoy's response counters. It does not pass "usedonly", because Envoy marks route counters as
+// unused once an hour but keeps their values. A counter that was missing from one reading would appear to gain its
+// whole value by the next reading.
 func readCounters(ctx context.Context, client *http.Client, admin string) (counters, error) {
 	filter := portStat.String() + "|" + backendStat.String() + `|^routes\.requests\.`
 	out := counters{}
@@ -67,8 +69,8 @@ func readCounters(ctx context.Context, client *http.Client, admin string) (count
 		})
 }
 
-// addIncrease adds the responses between two readings. A counter that has fallen has begun anew, because Envoy has
-// restarted, or has removed the counter and created it again.
+// addIncrease adds the responses that Envoy counted between two readings. A counter that has decreased was reset: Envoy
+// has restarted, or has removed the counter and created it again.
 func (c counts) addIncrease(before, after counters) {
 	for name, n := range after {
 		if n >= before[name] {
@@ -77,7 +79,7 @@ func (c counts) addIncrease(before, after counters) {
 		if n == 0 {
 			continue
 		}
-		keys, failed := keysOf(name)
+		keys, failed := keysForCounter(name)
 		increase := Count{Requests: n}
 		if failed {
 			increase.Errors = n
@@ -88,14 +90,14 @@ func (c counts) addIncrease(before, after counters) {
 	}
 }
 
-// keysOf returns what a counter counts for, and whether its responses are errors.
-func keysOf(name string) (keys []Key, failed bool) {
+// keysForCounter returns the keys that an Envoy counter contributes to, and whether the counter counts error responses.
+func keysForCounter(name string) (keys []Key, failed bool) {
 	if m := backendStat.FindStringSubmatch(name); m != nil {
-		b := backendOf(m[1])
+		b := parseBackend(m[1])
 		return []Key{BackendKey(b.kind, b.namespace, b.name, b.port)}, m[2] == "rq_5xx"
 	}
 	if m := outcomeStat.FindStringSubmatch(name); m != nil {
-		of := matchOf(m[1])
+		of := parseMatch(m[1])
 		route := RouteKey(of.kind, of.namespace, of.route)
 		return []Key{route, RuleKey(route, of.rule)}, strings.HasPrefix(m[3], "5")
 	}

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// causes maps the names of Envoy's counters to the values of the label "cause".
-type causes map[string]string
+// causeByCounter maps the names of Envoy's counters to the values of the label "cause".
+type causeByCounter map[string]string
 
-// Envoy keeps these counters anyway, so they cost a request nothing.
+// Envoy always maintains these counters, so exporting them adds no cost to a request.
 var (
-	backendCauses = causes{
+	backendCauses = causeByCounter{
 		"upstream_cx_none_healthy":                  "no_endpoint",
 		"upstream_rq_pending_failure_eject":         "connect",
 		"upstream_rq_timeout":                       "timeout",
@@ -24,7 +24,7 @@ var (
 		"upstream_rq_pending_overflow":              "overflow",
 		"upstream_rq_active_overflow":               "overflow",
 	}
-	handshakeCauses = causes{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
+	handshakeCauses = causeByCounter{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
 
 	backendFailureStat = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendCauses.pattern() + `)$`)
 	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
@@ -32,31 +32,31 @@ var (
 )
 
 // pattern returns a regular expression for the names of the counters.
-func (c causes) pattern() string {
+func (c causeByCounter) pattern() string {
 	return strings.ReplaceAll(strings.Join(slices.Sorted(maps.Keys(c)), "|"), ".", `\.`)
 }
 
-// failures counts by cause.
-type failures map[string]uint64
+// failureCounts maps a cause to its number of failures.
+type failureCounts map[string]uint64
 
-func (f *failures) add(cause string, n uint64) {
+func (f *failureCounts) add(cause string, n uint64) {
 	if *f == nil {
-		*f = failures{}
+		*f = failureCounts{}
 	}
 	(*f)[cause] += n
 }
 
-// addFailure adds a statistic if it counts failures, and reports whether it does.
+// addFailure adds a statistic to the snapshot if it is a failure counter, and reports whether it is.
 func (s *snapshot) addFailure(name string, n uint64) bool {
 	if m := backendFailureStat.FindStringSubmatch(name); m != nil {
-		if b := backendOf(m[1]); b.kind != "" {
-			entry(s.backends, b).failures.add(backendCauses[m[2]], n)
+		if b := parseBackend(m[1]); b.kind != "" {
+			getOrCreate(s.backends, b).failures.add(backendCauses[m[2]], n)
 		}
 		return true
 	}
 	m := handshakeStat.FindStringSubmatch(name)
 	if m != nil {
-		entry(s.handshakes, m[1]).add(handshakeCauses[m[2]], n)
+		getOrCreate(s.tlsFailures, m[1]).add(handshakeCauses[m[2]], n)
 	}
 	return m != nil
 }

@@ -9,63 +9,63 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-func describe(name, help string, labels ...[]string) *prometheus.Desc {
+func newDesc(name, help string, labels ...[]string) *prometheus.Desc {
 	return prometheus.NewDesc("fleetgate_"+name, help, slices.Concat(labels...), nil)
 }
 
-// family describes the metrics of a requests.
-type family struct{ count, duration, gauge *prometheus.Desc }
+// requestDescs holds the descriptors of the metrics that export a requestStats.
+type requestDescs struct{ count, duration, gauge *prometheus.Desc }
 
 var (
 	classLabel = []string{"code_class"}
 	causeLabel = []string{"cause"}
 
-	ofPorts = family{
-		describe("gateway_requests_total", "Responses to clients, including Envoy's own.", portLabels, classLabel),
-		describe("gateway_request_duration_seconds", "Time from the first byte of a request to the end of its "+
+	portMetrics = requestDescs{
+		newDesc("gateway_requests_total", "Responses to clients, including Envoy's own.", portLabels, classLabel),
+		newDesc("gateway_request_duration_seconds", "Time from the first byte of a request to the end of its "+
 			"response.", portLabels),
-		describe("gateway_connections", "Open connections of clients.", portLabels),
+		newDesc("gateway_connections", "Open connections of clients.", portLabels),
 	}
-	ofBackends = family{
-		describe("backend_requests_total", "Responses of a backend, and Envoy's own if the backend failed.",
+	backendMetrics = requestDescs{
+		newDesc("backend_requests_total", "Responses of a backend, and Envoy's own if the backend failed.",
 			backendLabels, classLabel),
-		describe("backend_request_duration_seconds", "Time from the end of a request to the end of the backend's "+
+		newDesc("backend_request_duration_seconds", "Time from the end of a request to the end of the backend's "+
 			"response.", backendLabels),
-		describe("backend_healthy_endpoints", "Endpoints of a backend that can take requests.", backendLabels),
+		newDesc("backend_healthy_endpoints", "Endpoints of a backend that can take requests.", backendLabels),
 	}
-	backendFailures = describe("backend_failures_total", "Attempts that got no response from a backend.",
+	backendFailures = newDesc("backend_failures_total", "Attempts that got no response from a backend.",
 		backendLabels, causeLabel)
-	handshakeFailures = describe("gateway_tls_failures_total", "Connections of clients that ended before or in their "+
+	handshakeFailures = newDesc("gateway_tls_failures_total", "Connections of clients that ended before or in their "+
 		"TLS handshake, or with an error of TLS.", []string{"port"}, causeLabel)
-	omittedBackends = describe("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
+	omittedBackends = newDesc("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
 
-	routeRequests = describe("route_requests_total", "Requests of a route, including those that Envoy answered itself.",
+	routeRequests = newDesc("route_requests_total", "Requests of a route, including those that Envoy answered itself.",
 		matchLabels, backendLabels, []string{"code", "grpc_status"})
-	routeDuration = describe("route_request_duration_seconds", "Time from the first byte of a request to the end of "+
+	routeDuration = newDesc("route_request_duration_seconds", "Time from the first byte of a request to the end of "+
 		"its response.", matchLabels)
-	routeOverflow = describe("route_overflow_total", "Requests that a route's metric misses because of "+
+	routeOverflow = newDesc("route_overflow_total", "Requests that a route's metric misses because of "+
 		"routeMetrics.limit.", []string{"metric"})
 
-	limitChecks = describe("global_limit_checks_total", "Requests that have a global rate limit, by the answer of the "+
+	limitChecks = newDesc("global_limit_checks_total", "Requests that have a global rate limit, by the answer of the "+
 		"service. After an error, a request passes.", []string{"result"})
 
-	connected = describe("proxy_connected", "1 if Envoy is connected to a replica, else 0.")
-	memory    = describe("proxy_memory_bytes", "Memory that Envoy has allocated.")
+	proxyConnected = newDesc("proxy_connected", "1 if Envoy is connected to a replica, else 0.")
+	proxyMemory    = newDesc("proxy_memory_bytes", "Memory that Envoy has allocated.")
 )
 
-// Describe implements prometheus.Collector. It describes nothing, since a snapshot has a registry to itself.
+// Describe implements prometheus.Collector. It sends no descriptors, because each snapshot gets its own registry.
 func (*snapshot) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (s *snapshot) Collect(out chan<- prometheus.Metric) {
 	for p, r := range s.ports {
-		ofPorts.collect(out, r, p.labels())
+		portMetrics.collect(out, r, p.labels())
 	}
 	for b, r := range s.backends {
-		ofBackends.collect(out, r, b.labels())
+		backendMetrics.collect(out, r, b.labels())
 		r.failures.collect(out, backendFailures, b.labels()...)
 	}
-	for port, f := range s.handshakes {
+	for port, f := range s.tlsFailures {
 		if _, hasTLS := (*f)["handshake"]; hasTLS || (*f)["unknown_name"] > 0 {
 			f.collect(out, handshakeFailures, port)
 		}
@@ -80,28 +80,29 @@ func (s *snapshot) Collect(out chan<- prometheus.Metric) {
 	for v, n := range s.verdicts {
 		out <- counter(reportedRequests, n, v.namespace, v.policy, v.result)
 	}
-	for result, n := range s.limits {
+	for result, n := range s.rateLimitChecks {
 		out <- counter(limitChecks, n, result)
 	}
 	if s.overflows != nil {
 		out <- counter(routeOverflow, s.overflows["counter"], "requests")
 		out <- counter(routeOverflow, s.overflows["histogram"], "duration")
 	}
-	out <- prometheus.MustNewConstMetric(omittedBackends, prometheus.GaugeValue, float64(s.omitted))
-	out <- gauge(connected, s.others["control_plane.connected_state"])
-	out <- gauge(memory, s.others["server.memory_allocated"])
+	out <- prometheus.MustNewConstMetric(omittedBackends, prometheus.GaugeValue, float64(s.omittedBackends))
+	out <- gauge(proxyConnected, s.otherStats["control_plane.connected_state"])
+	out <- gauge(proxyMemory, s.otherStats["server.memory_allocated"])
 }
 
-// collect includes the classes without responses, because rate() misses the first increase of a new series.
-func (f family) collect(out chan<- prometheus.Metric, r *requests, labels []string) {
-	for i, n := range r.classes {
+// collect sends the metrics of r. It includes status classes without responses, because rate() misses the first
+// increase of a new series.
+func (f requestDescs) collect(out chan<- prometheus.Metric, r *requestStats, labels []string) {
+	for i, n := range r.byStatusClass {
 		out <- counter(f.count, n, append(labels, strconv.Itoa(i+1)+"xx")...)
 	}
 	out <- r.duration.metric(f.duration, labels)
 	out <- gauge(f.gauge, r.gauge, labels...)
 }
 
-func (f failures) collect(out chan<- prometheus.Metric, d *prometheus.Desc, labels ...string) {
+func (f failureCounts) collect(out chan<- prometheus.Metric, d *prometheus.Desc, labels ...string) {
 	for cause, n := range f {
 		out <- counter(d, n, append(labels, cause)...)
 	}
@@ -116,9 +117,9 @@ func gauge(d *prometheus.Desc, n uint64, labels ...string) prometheus.Metric {
 }
 
 func (h *histogram) metric(d *prometheus.Desc, labels []string) prometheus.Metric {
-	buckets := make(map[float64]uint64, len(bounds))
-	for i, bound := range bounds {
-		buckets[bound/1000] = h.below[i]
+	buckets := make(map[float64]uint64, len(bucketBounds))
+	for i, bound := range bucketBounds {
+		buckets[bound/1000] = h.bucketCounts[i]
 	}
-	return prometheus.MustNewConstHistogram(d, h.count, h.milliseconds/1000, buckets, labels...)
+	return prometheus.MustNewConstHistogram(d, h.count, h.sumMillis/1000, buckets, labels...)
 }

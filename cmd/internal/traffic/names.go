@@ -15,17 +15,17 @@ var portLabels = []string{"protocol", "port"}
 
 func (p port) labels() []string { return []string{p.protocol, p.number} }
 
-// backend identifies an Envoy cluster. The clusters of one port of a Service differ in their variant: in the protocol,
-// the default retry policy or the TrafficPolicies of the routes.
+// backend identifies an Envoy cluster. One Service port can have several Envoy clusters, called variants. They differ
+// in protocol, default retry policy, or the TrafficPolicies of their routes.
 type backend struct{ namespace, kind, name, port, variant string }
 
 var backendLabels = []string{"backend_namespace", "backend_kind", "backend", "backend_port", "variant"}
 
 func (b backend) labels() []string { return []string{b.namespace, b.kind, b.name, b.port, b.variant} }
 
-// backendOf parses the result of record.ClusterName. Of any other cluster, it returns only the name.
-func backendOf(cluster string) backend {
-	// Envoy replaces ":" with "_" in the names of statistics. No name of a Kubernetes object contains either.
+// parseBackend parses the result of record.ClusterName. For any other cluster name, it sets only the name field.
+func parseBackend(cluster string) backend {
+	// Envoy replaces ":" with "_" in the names of statistics. Kubernetes object names contain neither character.
 	var b backend
 	b.namespace, b.kind, b.name, b.port, b.variant = record.BackendLabels(strings.ReplaceAll(cluster, "_", ":"))
 	if b.variant == "" {
@@ -41,8 +41,8 @@ var matchLabels = []string{"route_namespace", "route_kind", "route", "rule", "ma
 
 func (m match) labels() []string { return []string{m.namespace, m.kind, m.route, m.rule, m.match} }
 
-// matchOf parses a record.Match.Name. Of Fleetgate's own routes, it returns only the name.
-func matchOf(name string) match {
+// parseMatch parses a record.Match.Name. For Fleetgate's own Envoy routes, it sets only the route field.
+func parseMatch(name string) match {
 	parts := strings.SplitN(name, "/", 5)
 	if len(parts) < 5 {
 		return match{route: name}

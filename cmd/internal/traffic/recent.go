@@ -11,68 +11,69 @@ import (
 )
 
 const (
-	// window is how far back an Answer reaches at most.
+	// window is the longest period that an Answer covers.
 	window = 5 * time.Minute
-	// spanLength is the step in which the window moves. Any two spans in a row are longer, which bounds their number.
+	// spanLength is the step by which the window moves. Two consecutive spans together are always longer than
+	// spanLength, which bounds the number of spans.
 	spanLength = 30 * time.Second
-	// The pause after a reading is pauseFactor times as long as the reading, within these bounds. Envoy lists its
-	// statistics on the thread that applies its configuration.
+	// The pause after a reading is pauseFactor times the duration of the reading, clamped to these bounds. The pause
+	// matters because Envoy lists its statistics on the thread that applies its configuration.
 	shortestPause, longestPause, pauseFactor = 2 * time.Second, time.Minute, 20
-	// patience is how long an answer waits for a reading.
-	patience = 500 * time.Millisecond
+	// readWait is how long Answer waits for a reading to finish.
+	readWait = 500 * time.Millisecond
 )
 
-// Question is what a replica asks an agent, in JSON. Like Answer, it may only gain optional fields.
-type Question struct {
+// Query is the JSON request that a replica sends to an agent. Like Answer, it may only gain optional fields.
+type Query struct {
 	Keys []Key `json:"keys"`
-	// SentTo names a member cluster. The question then asks for Answer.Totals, and for nothing else.
+	// SentTo names a member cluster. If it is set, the query asks only for Answer.Totals.
 	SentTo string `json:"sentTo,omitempty"`
-	// Elsewhere means that the Envoy runs outside that cluster, so the answer may leave Totals.Served out.
-	Elsewhere bool `json:"elsewhere,omitempty"`
+	// OutsideCluster means that the Envoy runs outside the cluster SentTo, so the answer may omit Totals.Served.
+	OutsideCluster bool `json:"elsewhere,omitempty"`
 }
 
-// Answer has the responses of one Envoy in the last seconds.
+// Answer holds the responses that one Envoy has counted recently.
 type Answer struct {
-	Seconds float64       `json:"seconds"`          // 0 = nothing is known
-	Counts  map[Key]Count `json:"counts,omitempty"` // of the keys of the question that had any
-	Totals  *Totals       `json:"totals,omitempty"` // nil = not asked for, or unknown
+	Seconds float64       `json:"seconds"`          // the period covered, or 0 if there is no data
+	Counts  map[Key]Count `json:"counts,omitempty"` // only the queried keys that had requests
+	Totals  *Totals       `json:"totals,omitempty"` // nil if not requested, or unknown
 }
 
-// Recent counts the responses of an Envoy while somebody asks for them. It reads Envoy's counters only after a
-// question, however many ask, and forgets everything one window after the last reading.
-type Recent struct {
-	client *http.Client
-	admin  string
+// RecentCounter counts an Envoy's recent responses for as long as it receives queries. It reads Envoy's counters only
+// after a query, and all queries share the readings. It discards its data one window after the last reading.
+type RecentCounter struct {
+	client   *http.Client
+	adminURL string
 
-	mu      sync.Mutex
-	reading chan struct{} // is closed when the current reading ends; nil = there is none
-	due     time.Time     // when the next reading may begin
-	last    counters      // nil = there is no reading to compare with
-	lastAt  time.Time
-	spans   []span // oldest first; each ends where the next begins, and the last at lastAt
-	expiry  *time.Timer
+	mu          sync.Mutex
+	readDone    chan struct{} // closed when the current reading ends; nil if none is running
+	nextReadAt  time.Time     // when the next reading may begin
+	lastReading counters      // nil if there is no reading to compare with
+	lastReadAt  time.Time
+	spans       []span // oldest first; each span ends where the next begins, and the last ends at lastReadAt
+	expiry      *time.Timer
 }
 
-// span holds the responses from a time on.
+// span holds the responses that were counted from its start time until the next span.
 type span struct {
-	from time.Time
+	start time.Time
 	counts
 }
 
-// NewRecent returns a Recent for the Envoy whose admin interface is at the URL admin.
-func NewRecent(transport http.RoundTripper, admin string) *Recent {
-	return &Recent{client: &http.Client{Transport: transport, Timeout: spanLength}, admin: admin}
+// NewRecentCounter returns a RecentCounter for the Envoy whose admin interface is at the URL admin.
+func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter {
+	return &RecentCounter{client: &http.Client{Transport: transport, Timeout: spanLength}, adminURL: admin}
 }
 
-// Answer answers a question. It knows nothing until the second reading.
-func (r *Recent) Answer(q Question) Answer {
+// Answer returns the counts that q asks for. The answer is empty until the counters have been read twice.
+func (r *RecentCounter) Answer(q Query) Answer {
 	if q.SentTo != "" {
 		return r.totals(q)
 	}
 	if done := r.refresh(); done != nil {
 		select {
 		case <-done:
-		case <-time.After(patience):
+		case <-time.After(readWait):
 		}
 	}
 	r.mu.Lock()
@@ -88,17 +89,17 @@ func (r *Recent) Answer(q Question) Answer {
 			}
 		}
 	}
-	return Answer{Seconds: r.lastAt.Sub(r.spans[0].from).Seconds(), Counts: out}
+	return Answer{Seconds: r.lastReadAt.Sub(r.spans[0].start).Seconds(), Counts: out}
 }
 
-// totals reads the counters for the drain of a member cluster.
-func (r *Recent) totals(q Question) Answer {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+// totals reads the counters that show the progress of a member cluster's drain.
+func (r *RecentCounter) totals(q Query) Answer {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*readWait)
 	defer cancel()
-	sent, err := readSent(ctx, r.client, r.admin, q.SentTo)
+	sent, err := readSent(ctx, r.client, r.adminURL, q.SentTo)
 	var served uint64
-	if err == nil && !q.Elsewhere {
-		served, err = readServed(ctx, r.client, r.admin)
+	if err == nil && !q.OutsideCluster {
+		served, err = readServed(ctx, r.client, r.adminURL)
 	}
 	if err != nil {
 		return Answer{}
@@ -106,53 +107,54 @@ func (r *Recent) totals(q Question) Answer {
 	return Answer{Totals: &Totals{Sent: sent, Served: served}}
 }
 
-// refresh begins a reading if one is due. It returns the channel of that reading, or nil.
-func (r *Recent) refresh() <-chan struct{} {
+// refresh starts a reading if one is due. It returns a channel that is closed when that reading ends, or nil if it
+// started none.
+func (r *RecentCounter) refresh() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.reading != nil || time.Now().Before(r.due) {
+	if r.readDone != nil || time.Now().Before(r.nextReadAt) {
 		return nil
 	}
-	r.reading = make(chan struct{})
+	r.readDone = make(chan struct{})
 	go r.read()
-	return r.reading
+	return r.readDone
 }
 
-func (r *Recent) read() {
+func (r *RecentCounter) read() {
 	began := time.Now()
-	all, err := readCounters(context.Background(), r.client, r.admin)
+	all, err := readCounters(context.Background(), r.client, r.adminURL)
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	close(r.reading)
-	r.reading, r.due = nil, now.Add(min(max(shortestPause, pauseFactor*now.Sub(began)), longestPause))
-	if err != nil { // Earlier numbers must not pass for current ones.
-		r.last, r.spans = nil, nil
+	close(r.readDone)
+	r.readDone, r.nextReadAt = nil, now.Add(min(max(shortestPause, pauseFactor*now.Sub(began)), longestPause))
+	if err != nil { // Drop the old data, so that it is not mistaken for current data.
+		r.lastReading, r.spans = nil, nil
 		return
 	}
-	r.record(all, now)
+	r.addReading(all, now)
 	if r.expiry == nil {
 		r.expiry = time.AfterFunc(window, r.expire)
 	}
 	r.expiry.Reset(window)
 }
 
-// record adds a reading. The caller holds mu.
-func (r *Recent) record(all counters, now time.Time) {
-	if r.last != nil {
-		if len(r.spans) == 0 || now.Sub(r.spans[len(r.spans)-1].from) > spanLength {
-			r.spans = append(r.spans, span{r.lastAt, counts{}})
+// addReading adds the increase since the last reading, and drops expired spans. The caller holds mu.
+func (r *RecentCounter) addReading(all counters, now time.Time) {
+	if r.lastReading != nil {
+		if len(r.spans) == 0 || now.Sub(r.spans[len(r.spans)-1].start) > spanLength {
+			r.spans = append(r.spans, span{r.lastReadAt, counts{}})
 		}
-		r.spans[len(r.spans)-1].addIncrease(r.last, all)
+		r.spans[len(r.spans)-1].addIncrease(r.lastReading, all)
 	}
-	r.last, r.lastAt = all, now
-	r.spans = slices.DeleteFunc(r.spans, func(s span) bool { return now.Sub(s.from) > window })
+	r.lastReading, r.lastReadAt = all, now
+	r.spans = slices.DeleteFunc(r.spans, func(s span) bool { return now.Sub(s.start) > window })
 }
 
-func (r *Recent) expire() {
+func (r *RecentCounter) expire() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.lastAt) >= window {
-		r.last, r.spans = nil, nil
+	if time.Since(r.lastReadAt) >= window {
+		r.lastReading, r.spans = nil, nil
 	}
 }

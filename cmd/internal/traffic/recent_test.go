@@ -49,11 +49,11 @@ var web = BackendKey("Service", "shop", "web", "80")
 func TestRecentCountsFromTheFirstQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		envoy := &fakeEnvoy{counters: counters{served: 1000}}
-		r := NewRecent(envoy, "http://envoy")
+		r := NewRecentCounter(envoy, "http://envoy")
 		cart := RouteKey("HTTPRoute", "shop", "cart")
 		want := map[Key]Count{web: {7, 2}, PortKey("HTTPS", "443"): {4, 4}, cart: {4, 1}, RuleKey(cart, "1"): {1, 1},
 			BackendKey("XBackend", "shop", "a.b", "443"): {3, 0}}
-		q := Question{Keys: []Key{web, PortKey("HTTP", "80")}}
+		q := Query{Keys: []Key{web, PortKey("HTTP", "80")}}
 		for k := range want {
 			q.Keys = append(q.Keys, k)
 		}
@@ -81,19 +81,19 @@ func TestRecentCostsOnlyWhileAsked(t *testing.T) {
 	for delay, want := range map[time.Duration]int{0: 300, time.Second: 29} {
 		synctest.Test(t, func(t *testing.T) {
 			envoy := &fakeEnvoy{counters: counters{served: 1}, delay: delay}
-			r := NewRecent(envoy, "http://envoy")
+			r := NewRecentCounter(envoy, "http://envoy")
 			for end := time.Now().Add(2 * window); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 				began := time.Now()
-				r.Answer(Question{})
-				if time.Since(began) > patience {
+				r.Answer(Query{})
+				if time.Since(began) > readWait {
 					t.Fatalf("an answer took %v", time.Since(began))
 				}
 			}
 			time.Sleep(time.Hour)
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if envoy.readings != want || r.last != nil || r.spans != nil {
-				t.Errorf("%d readings of %v, want %d; it keeps %v and %v", envoy.readings, delay, want, r.last, r.spans)
+			if envoy.readings != want || r.lastReading != nil || r.spans != nil {
+				t.Errorf("%d readings of %v, want %d; it keeps %v and %v", envoy.readings, delay, want, r.lastReading, r.spans)
 			}
 		})
 	}
@@ -105,7 +105,7 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			random, faulty := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
 			envoy := &fakeEnvoy{counters: counters{served: 1 << 40, failed: 1 << 30}}
-			r, known := NewRecent(envoy, "http://envoy"), 0
+			r, known := NewRecentCounter(envoy, "http://envoy"), 0
 			for range 200 {
 				seconds := []uint64{2, 2, 2, 2, 2, 7, 31, 290, 400}[random.IntN(9)]
 				switch fault := random.IntN(15); {
@@ -120,7 +120,7 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 					envoy.counters = nil
 				}
 				time.Sleep(time.Duration(seconds) * time.Second)
-				got := r.Answer(Question{Keys: []Key{web}})
+				got := r.Answer(Query{Keys: []Key{web}})
 				r.mu.Lock()
 				spans := len(r.spans)
 				r.mu.Unlock()
@@ -147,16 +147,16 @@ func BenchmarkRecent(b *testing.B) {
 		for i := range tenants {
 			envoy.counters[fmt.Sprintf("cluster.eu/tenant-%d/web/80/auto.upstream_rq_2xx", i)] = 1
 		}
-		r := NewRecent(envoy, "http://envoy")
-		q := Question{Keys: []Key{BackendKey("Service", "tenant-1", "web", "80")}}
+		r := NewRecentCounter(envoy, "http://envoy")
+		q := Query{Keys: []Key{BackendKey("Service", "tenant-1", "web", "80")}}
 		b.Run(fmt.Sprint("reading/", tenants), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				r.last, r.reading = counters{}, make(chan struct{})
+				r.lastReading, r.readDone = counters{}, make(chan struct{})
 				r.read()
 			}
 		})
-		r.due = time.Now().Add(time.Hour)
+		r.nextReadAt = time.Now().Add(time.Hour)
 		b.Run(fmt.Sprint("answer/", tenants), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

@@ -12,12 +12,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// Totals holds the counters that show how far the drain of a member cluster has come.
+// Totals holds the counters that show the progress of a member cluster's drain.
 type Totals struct {
-	// Sent has the imported Services with endpoints both in that member cluster and in another, by Envoy cluster.
-	Sent map[string]Sent `json:"sent,omitempty"`
-	// Served counts the responses to clients, and their TCP and UDP sessions. It leaves out the statuses 4xx, which
-	// probes and scanners get if they ask for an address instead of a hostname.
+	// Sent is keyed by Envoy cluster. It covers the imported Services that have endpoints both in the drained member
+	// cluster and in another member cluster.
+	Sent map[string]SentCount `json:"sent,omitempty"`
+	// Served counts the responses to clients, and their TCP and UDP sessions. It excludes 4xx responses, which probes
+	// and scanners get when they request an IP address instead of a hostname.
 	Served uint64 `json:"served,omitempty"`
 }
 
@@ -26,20 +27,20 @@ func (t *Totals) Add(other Totals) {
 	t.Served += other.Served
 	for name, s := range other.Sent {
 		if t.Sent == nil {
-			t.Sent = map[string]Sent{}
+			t.Sent = map[string]SentCount{}
 		}
-		t.Sent[name] = Sent{t.Sent[name].Requests + s.Requests, t.Sent[name].Arrived + s.Arrived}
+		t.Sent[name] = SentCount{t.Sent[name].Requests + s.Requests, t.Sent[name].Arrived + s.Arrived}
 	}
 }
 
-// Sent counts the requests to an imported Service. Envoy counts them for each endpoint, and forgets those of an
-// endpoint that is gone.
-type Sent struct {
+// SentCount counts the requests to an imported Service. Envoy counts requests per endpoint, and drops an endpoint's
+// count when the endpoint is removed.
+type SentCount struct {
 	Requests uint64 `json:"requests"`
-	Arrived  uint64 `json:"arrived"` // those that went to the drained cluster
+	Arrived  uint64 `json:"arrived"` // the requests that went to the drained cluster
 }
 
-// servedStats is the filter for Envoy that selects the counters of Totals.Served.
+// servedStats is the Envoy stats filter that selects the counters for Totals.Served.
 const servedStats = `^http\.HTTPS?_\d+\.downstream_rq_[1235]xx$|^tcp\.stream\.downstream_cx_total$|` +
 	`^udp\.datagrams\.downstream_sess_total$`
 
@@ -55,20 +56,20 @@ func readServed(ctx context.Context, client *http.Client, admin string) (served 
 	return served, err
 }
 
-// importedEndpoint is what Envoy's page /clusters says about an endpoint of a ServiceImport.
+// importedEndpoint holds the data from Envoy's /clusters page about one endpoint of a ServiceImport.
 type importedEndpoint struct {
-	region   string // its member cluster
+	region   string // the endpoint's member cluster
 	requests uint64
 }
 
-// readSent returns what an Envoy has sent to a member cluster. The lines of the page have the form
-// CLUSTER::ADDRESS::FIELD::VALUE, where the address may contain "::" too.
-func readSent(ctx context.Context, client *http.Client, admin, member string) (map[string]Sent, error) {
+// readSent returns the requests that an Envoy has sent to a member cluster. The lines of Envoy's /clusters page have
+// the form CLUSTER::ADDRESS::FIELD::VALUE, where the address may also contain "::".
+func readSent(ctx context.Context, client *http.Client, admin, member string) (map[string]SentCount, error) {
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
 	page := admin + "/clusters?filter=" + url.QueryEscape(strings.Join(kinds.Names(kinds.Imported), "|"))
 	err := readLines(ctx, client, page, func(line string) (err error) {
 		cluster, rest, _ := strings.Cut(line, "::")
-		if !kinds.Named(backendOf(cluster).kind).Is(kinds.Imported) {
+		if !kinds.Named(parseBackend(cluster).kind).Is(kinds.Imported) {
 			return nil
 		}
 		if imports[cluster] == nil {
@@ -83,17 +84,18 @@ func readSent(ctx context.Context, client *http.Client, admin, member string) (m
 		}
 		return err
 	})
-	out := map[string]Sent{}
+	out := map[string]SentCount{}
 	for cluster, endpoints := range imports {
-		if sent := sentTo(member, endpoints); sent.Requests > 0 {
+		if sent := countSentTo(member, endpoints); sent.Requests > 0 {
 			out[cluster] = sent
 		}
 	}
 	return out, err
 }
 
-// sentTo returns the requests to one Service, or nothing unless a member cluster shares that with another.
-func sentTo(member string, endpoints map[string]importedEndpoint) (out Sent) {
+// countSentTo counts the requests to one imported Service. It returns zero unless the Service has endpoints both in
+// member and in another member cluster.
+func countSentTo(member string, endpoints map[string]importedEndpoint) (out SentCount) {
 	there := 0
 	for _, e := range endpoints {
 		out.Requests += e.requests
@@ -103,7 +105,7 @@ func sentTo(member string, endpoints map[string]importedEndpoint) (out Sent) {
 		}
 	}
 	if there == 0 || there == len(endpoints) {
-		return Sent{}
+		return SentCount{}
 	}
 	return out
 }

@@ -25,13 +25,13 @@ func TestOnlySharedServicesCountAsSent(t *testing.T) {
 				e.backend, e.address, e.requests, e.region)
 		}
 	}))
-	r := NewRecent(http.DefaultTransport, admin.URL)
-	want := map[string]Sent{"c/shop/ServiceImport:cart/80/auto": {10, 3}}
-	if got, err := readSent(t.Context(), r.client, r.admin, "east"); err != nil || !maps.Equal(got, want) {
+	r := NewRecentCounter(http.DefaultTransport, admin.URL)
+	want := map[string]SentCount{"c/shop/ServiceImport:cart/80/auto": {10, 3}}
+	if got, err := readSent(t.Context(), r.client, r.adminURL, "east"); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %+v, %v, want 3 of 10 requests", got, err)
 	}
 	admin.Close()
-	if got := r.Answer(Question{SentTo: "east"}); got.Totals != nil {
+	if got := r.Answer(Query{SentTo: "east"}); got.Totals != nil {
 		t.Errorf("without an Envoy, the answer is %+v", got.Totals)
 	}
 }

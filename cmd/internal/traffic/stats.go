@@ -12,7 +12,8 @@ import (
 	"strings"
 )
 
-// The names of the statistics that Envoy has for ports, for clusters, and from envoy.RouteMetrics.
+// These patterns match the names of Envoy's statistics for ports and clusters, and the names that envoy.RouteMetrics
+// defines.
 var (
 	portStat = regexp.MustCompile(`^http\.(HTTPS?)_(\d+)\.downstream_(rq_[1-5]xx|rq_time|cx_active)$`)
 	// The last part of a cluster's name has no dot, which excludes statistics such as external.upstream_rq_time.
@@ -22,49 +23,50 @@ var (
 	durationStat = regexp.MustCompile(`^routes\.duration\.route\.(.*)$`)
 )
 
-// wanted is the filter for Envoy that selects all statistics of a snapshot.
-var wanted = portStat.String() + "|" + backendStat.String() + "|" + backendFailureStat.String() + "|" +
+// statsFilter is the Envoy stats filter that selects all statistics of a snapshot.
+var statsFilter = portStat.String() + "|" + backendStat.String() + "|" + backendFailureStat.String() + "|" +
 	handshakeStat.String() + "|" + limitStat.String() + "|" + reportStat.String() +
 	`|^routes\.|^server\.memory_allocated$|^control_plane\.connected_state$`
 
 // snapshot holds the statistics of an Envoy at one time.
 type snapshot struct {
-	ports      map[port]*requests
-	backends   map[backend]*requests
-	outcomes   map[outcome]uint64
-	verdicts   map[verdict]uint64
-	durations  map[match]*histogram
-	handshakes map[string]*failures // by port
-	limits     map[string]uint64    // questions to the rate limit service, by result
-	others     map[string]uint64    // by Envoy's name
-	// overflows counts how often the limit kept Envoy from creating a "counter" or a "histogram" of a route. It is nil
-	// if routes have no statistics.
-	overflows map[string]uint64
-	lastLine  string // that addLine has seen
-	omitted   int    // backends that keepBusiest removed
+	ports           map[port]*requestStats
+	backends        map[backend]*requestStats
+	outcomes        map[outcome]uint64
+	verdicts        map[verdict]uint64
+	durations       map[match]*histogram
+	tlsFailures     map[string]*failureCounts // by port
+	rateLimitChecks map[string]uint64         // calls to the rate limit service, by result
+	otherStats      map[string]uint64         // by Envoy's name for the statistic
+	// overflows counts how often routeMetrics.limit kept Envoy from creating a route's "counter" or "histogram". It is
+	// nil if routes have no statistics.
+	overflows       map[string]uint64
+	lastLine        string // the last line passed to addLine
+	omittedBackends int    // the number of backends that keepBusiest removed
 }
 
-// requests holds the statistics of a port or a backend.
-type requests struct {
-	classes  [5]uint64 // responses with the status 1xx to 5xx
-	duration histogram
-	gauge    uint64   // the connections of a port, or the healthy endpoints of a backend
-	failures failures // of a backend
+// requestStats holds the statistics of a port or a backend.
+type requestStats struct {
+	byStatusClass [5]uint64 // responses with the status 1xx to 5xx
+	duration      histogram
+	gauge         uint64        // the connections of a port, or the healthy endpoints of a backend
+	failures      failureCounts // only for a backend
 }
 
-// value is the value of a statistic: a number, or the bins of a histogram.
-type value struct {
+// statValue is the value of a statistic: a number, or the bins of a histogram.
+type statValue struct {
 	number uint64
 	bins   []bin
 }
 
 func newSnapshot() *snapshot {
-	return &snapshot{ports: map[port]*requests{}, backends: map[backend]*requests{}, outcomes: map[outcome]uint64{},
-		durations: map[match]*histogram{}, handshakes: map[string]*failures{}, others: map[string]uint64{},
-		verdicts: map[verdict]uint64{}, limits: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
+	return &snapshot{ports: map[port]*requestStats{}, backends: map[backend]*requestStats{},
+		outcomes: map[outcome]uint64{}, durations: map[match]*histogram{},
+		tlsFailures: map[string]*failureCounts{}, otherStats: map[string]uint64{},
+		verdicts: map[verdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
 }
 
-// addOverflow adds a line in the format of Prometheus.
+// addOverflow parses a line in Prometheus format, and stores its value if it is an overflow counter.
 func (s *snapshot) addOverflow(line string) (err error) {
 	if rest, ok := strings.CutPrefix(line, "envoy_server_stats_overflow_"); ok {
 		kind, number, _ := strings.Cut(rest, "{} ")
@@ -73,13 +75,14 @@ func (s *snapshot) addOverflow(line string) (err error) {
 	return err
 }
 
-// addLine adds a line of the form "NAME: NUMBER". A histogram has the line "NAME:", and then indented ones.
+// addLine parses a line of the form "NAME: NUMBER". A histogram consists of the line "NAME:" followed by indented
+// lines.
 func (s *snapshot) addLine(line string) error {
 	previous := s.lastLine
 	s.lastLine = line
 	if totals, ok := strings.CutPrefix(line, "  totals="); ok {
 		bins, err := parseBins(totals)
-		s.add(strings.TrimSuffix(previous, ":"), value{bins: bins})
+		s.add(strings.TrimSuffix(previous, ":"), statValue{bins: bins})
 		return err
 	}
 	name, text, ok := strings.Cut(line, ": ")
@@ -87,59 +90,60 @@ func (s *snapshot) addLine(line string) error {
 		return nil
 	}
 	number, err := strconv.ParseUint(text, 10, 64)
-	s.add(name, value{number: number})
+	s.add(name, statValue{number: number})
 	return err
 }
 
-func (s *snapshot) add(name string, v value) {
+func (s *snapshot) add(name string, v statValue) {
 	if m := backendStat.FindStringSubmatch(name); m != nil {
-		if b := backendOf(m[1]); b.kind != "" {
-			entry(s.backends, b).add(m[2], v)
+		if b := parseBackend(m[1]); b.kind != "" {
+			getOrCreate(s.backends, b).add(m[2], v)
 		}
 	} else if m := outcomeStat.FindStringSubmatch(name); m != nil {
-		s.outcomes[outcome{matchOf(m[1]), backendOf(m[2]), m[3], m[4]}] += v.number
+		s.outcomes[outcome{parseMatch(m[1]), parseBackend(m[2]), m[3], m[4]}] += v.number
 	} else if m := durationStat.FindStringSubmatch(name); m != nil {
-		entry(s.durations, matchOf(m[1])).add(v.bins)
+		getOrCreate(s.durations, parseMatch(m[1])).add(v.bins)
 	} else if m := portStat.FindStringSubmatch(name); m != nil {
-		entry(s.ports, port{m[1], m[2]}).add(m[3], v)
+		getOrCreate(s.ports, port{m[1], m[2]}).add(m[3], v)
 	} else if m := reportStat.FindStringSubmatch(name); m != nil {
 		s.verdicts[verdict{m[1], m[2], m[3]}] += v.number
 	} else if m := limitStat.FindStringSubmatch(name); m != nil {
-		s.limits[m[1]] += v.number
+		s.rateLimitChecks[m[1]] += v.number
 	} else if !s.addFailure(name, v.number) {
-		s.others[name] = v.number
+		s.otherStats[name] = v.number
 	}
 }
 
-// entry returns the value of a key, which it creates if there is none.
-func entry[K comparable, V any](m map[K]*V, k K) *V {
+// getOrCreate returns m[k], and first creates the entry if it is missing.
+func getOrCreate[K comparable, V any](m map[K]*V, k K) *V {
 	if m[k] == nil {
 		m[k] = new(V)
 	}
 	return m[k]
 }
 
-func (r *requests) add(stat string, v value) {
+func (r *requestStats) add(stat string, v statValue) {
 	switch stat {
 	case "rq_time":
 		r.duration.add(v.bins)
 	case "cx_active", "healthy":
 		r.gauge += v.number
 	default:
-		r.classes[stat[len("rq_")]-'1'] += v.number
+		r.byStatusClass[stat[len("rq_")]-'1'] += v.number
 	}
 }
 
-func (r *requests) total() (n uint64) {
-	for _, count := range r.classes {
+func (r *requestStats) total() (n uint64) {
+	for _, count := range r.byStatusClass {
 		n += count
 	}
 	return n
 }
 
-// keepBusiest removes the backends without requests, and then all but the limit with the most requests.
+// keepBusiest removes the backends without requests. Of the remaining backends, it keeps at most limit, choosing those
+// with the most requests.
 func (s *snapshot) keepBusiest(limit int) {
-	maps.DeleteFunc(s.backends, func(_ backend, r *requests) bool { return r.total() == 0 })
+	maps.DeleteFunc(s.backends, func(_ backend, r *requestStats) bool { return r.total() == 0 })
 	if len(s.backends) <= limit {
 		return
 	}
@@ -152,7 +156,7 @@ func (s *snapshot) keepBusiest(limit int) {
 	for _, b := range busiest[limit:] {
 		delete(s.backends, b)
 	}
-	s.omitted = len(busiest) - limit
+	s.omittedBackends = len(busiest) - limit
 }
 
 // bin counts the durations from lower to lower+width, in milliseconds. Envoy rounds each duration down to a whole
@@ -180,24 +184,24 @@ func parseBins(list string) (bins []bin, err error) {
 	return bins, nil
 }
 
-// bounds are Prometheus' default buckets, in milliseconds. Each is the lower end of one of Envoy's bins, so no bin
-// lies in two buckets.
-var bounds = [...]float64{5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000}
+// bucketBounds are Prometheus' default buckets, in milliseconds. Each bound is the lower end of one of Envoy's bins, so
+// no bin spans two buckets.
+var bucketBounds = [...]float64{5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000}
 
 // histogram counts durations in the buckets of bounds.
 type histogram struct {
-	below        [len(bounds)]uint64 // cumulative
+	bucketCounts [len(bucketBounds)]uint64 // cumulative
 	count        uint64
-	milliseconds float64 // an estimate of the sum, from the middle of each bin
+	sumMillis    float64 // an estimate of the sum, from the middle of each bin
 }
 
 func (h *histogram) add(bins []bin) {
 	for _, b := range bins {
 		h.count += b.count
-		h.milliseconds += float64(b.count) * (b.lower + max(b.width, 1)/2)
-		for i, bound := range bounds {
+		h.sumMillis += float64(b.count) * (b.lower + max(b.width, 1)/2)
+		for i, bound := range bucketBounds {
 			if b.lower < bound {
-				h.below[i] += b.count
+				h.bucketCounts[i] += b.count
 			}
 		}
 	}

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package traffic turns the statistics of an Envoy into a bounded set of Prometheus metrics, whose labels are the names
-// of Kubernetes objects, and into the rates that the console shows.
+// Package traffic converts Envoy's statistics into a bounded set of Prometheus metrics, and into the request rates that
+// the console shows. The labels of the metrics are names of Kubernetes objects.
 //
-// Handler keeps nothing between scrapes, and each series stands for statistics that Envoy creates and removes together.
-// It does not sum the matches of a route, for example: the sum would fall when Envoy removes one, and Prometheus would
-// take that for a reset of the whole counter.
+// Handler keeps no state between scrapes, and each series covers only statistics that Envoy creates and removes
+// together. For example, Handler does not sum the matches of a route. The sum would decrease when Envoy removes a
+// match, and Prometheus would treat that as a reset of the whole counter.
 package traffic
 
 import (
@@ -22,18 +22,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// The number of backends in a scrape: by default, and at most with the parameter "backends".
+// defaultBackends limits the backends in a scrape. The query parameter "backends" can raise the limit to maxBackends.
 const defaultBackends, maxBackends = 1000, 100_000
 
-// timeout bounds how long Envoy may take to list its statistics.
-const timeout = time.Minute
+// statsTimeout bounds how long Envoy may take to list its statistics.
+const statsTimeout = time.Minute
 
 // Handler serves the metrics of the Envoy whose admin interface is at the URL admin, such as "http://127.0.0.1:19000".
-// Each series has the name of the Envoy's cluster as its label "member". A label "cluster" would not do: Thanos
-// replaces that with the external label that most Prometheus servers have. more are the agent's own metrics.
+// The collectors in more add the agent's own metrics.
+//
+// Each series has the name of the Envoy's member cluster in the label "member". The label is not called "cluster",
+// because Thanos would overwrite it with the external label of that name that most Prometheus servers have.
 func Handler(transport http.RoundTripper, admin, member string, more ...prometheus.Collector) http.Handler {
-	client := &http.Client{Transport: transport, Timeout: timeout}
-	var reading sync.Mutex // Envoy lists statistics on the thread that applies its configuration
+	client := &http.Client{Transport: transport, Timeout: statsTimeout}
+	// Allow one scrape at a time, because Envoy lists statistics on the thread that applies its configuration.
+	var reading sync.Mutex
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		limit, err := backendLimit(r.URL.Query())
 		if err != nil {
@@ -41,7 +44,7 @@ func Handler(transport http.RoundTripper, admin, member string, more ...promethe
 			return
 		}
 		reading.Lock()
-		s, err := fetch(r.Context(), client, admin)
+		s, err := fetchSnapshot(r.Context(), client, admin)
 		reading.Unlock()
 		if err != nil {
 			http.Error(w, "cannot read Envoy's statistics: "+err.Error(), http.StatusServiceUnavailable)
@@ -67,11 +70,13 @@ func backendLimit(query url.Values) (int, error) {
 	return n, nil
 }
 
-// fetch reads Envoy's text format. Its format for Prometheus cuts the name of a cluster at the first dot, which the
-// names of XBackends and policies may contain. But only that format has the counters of overflows.
-func fetch(ctx context.Context, client *http.Client, admin string) (*snapshot, error) {
+// fetchSnapshot reads Envoy's statistics in text format. Envoy's Prometheus format cuts a cluster's name at the first
+// dot, and the names of XBackends and policies may contain dots. The overflow counters exist only in the Prometheus
+// format, so they are read separately.
+func fetchSnapshot(ctx context.Context, client *http.Client, admin string) (*snapshot, error) {
 	s := newSnapshot()
-	err := readLines(ctx, client, admin+"/stats?histogram_buckets=detailed&filter="+url.QueryEscape(wanted), s.addLine)
+	err := readLines(ctx, client, admin+"/stats?histogram_buckets=detailed&filter="+url.QueryEscape(statsFilter),
+		s.addLine)
 	if err != nil || len(s.outcomes) == 0 {
 		return s, err
 	}
@@ -80,7 +85,7 @@ func fetch(ctx context.Context, client *http.Client, admin string) (*snapshot, e
 	return s, readLines(ctx, client, page, s.addOverflow)
 }
 
-// maxLine is far above the line of a histogram with all its bins.
+// maxLine limits the length of a line. It is far longer than a histogram's line with all its bins.
 const maxLine = 1 << 20
 
 func readLines(ctx context.Context, client *http.Client, page string, add func(line string) error) error {

@@ -1,4 +1,4 @@
-// Package program builds the fleetgate binary of the image and of the archives, and stamps it with its version.
+// Package program builds the fleetgate binary for the image and the archives, and stamps it with its version.
 package program
 
 import (
@@ -13,34 +13,36 @@ import (
 	"time"
 )
 
-// A Stamp says what a binary is built from. Go would record most of that itself, but not with -buildvcs=false.
+// A Stamp identifies the source that a binary is built from. Go records most of this itself, but not with
+// -buildvcs=false.
 type Stamp struct {
-	Release string    // such as v1.2.3; "" = none
-	Commit  string    // the full hash, followed by "-dirty" if files were changed; "" = not a git checkout
-	Time    time.Time // of the commit, else the start of 1970; the time of the build would make each build different
+	Release string    // such as v1.2.3; "" if this is not a release
+	Commit  string    // the full hash, followed by "-dirty" if files were changed; "" outside a git checkout
+	Time    time.Time // the commit time, or else the Unix epoch; the build time would make builds irreproducible
 }
 
-// releaseName matches the versions that Helm accepts for a chart, and a registry as a tag.
+// releaseName matches the versions that are valid both as a Helm chart version and as an image tag.
 var releaseName = regexp.MustCompile(`^v(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 
-// StampOf returns the stamp of a source directory. If release is "", it is the tag of the commit, if there is one.
+// StampOf returns the stamp of a source directory. If release is "", StampOf uses the tag of the commit, if there is
+// one.
 func StampOf(ctx context.Context, source, release string) (Stamp, error) {
 	s := Stamp{Release: release, Time: time.Unix(0, 0).UTC()}
 	if release != "" && !releaseName.MatchString(release) {
 		return s, fmt.Errorf("version %q: want one like v1.2.3 or v1.2.3-rc.1", release)
 	}
 	if _, err := os.Stat(filepath.Join(source, ".git")); err != nil {
-		return s, nil // git would describe the repository around the directory, if there is one
+		return s, nil // Do not run git, which would describe an enclosing repository.
 	}
 	var err error
-	if s.Commit, err = git(ctx, source, "describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"); err != nil {
+	if s.Commit, err = runGit(ctx, source, "describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"); err != nil {
 		return s, err
 	}
-	if tag, _ := git(ctx, source, "describe", "--tags", "--exact-match", "--match=v[0-9]*"); release == "" &&
+	if tag, _ := runGit(ctx, source, "describe", "--tags", "--exact-match", "--match=v[0-9]*"); release == "" &&
 		releaseName.MatchString(tag) {
 		s.Release = tag
 	}
-	when, err := git(ctx, source, "log", "-1", "--no-show-signature", "--format=%ct")
+	when, err := runGit(ctx, source, "log", "-1", "--no-show-signature", "--format=%ct")
 	if err != nil {
 		return s, err
 	}
@@ -49,7 +51,7 @@ func StampOf(ctx context.Context, source, release string) (Stamp, error) {
 	return s, err
 }
 
-func git(ctx context.Context, dir string, args ...string) (string, error) {
+func runGit(ctx context.Context, dir string, args ...string) (string, error) {
 	var complaint strings.Builder
 	cmd := exec.CommandContext(ctx, "git", args...)
 	cmd.Dir, cmd.Stderr = dir, &complaint
@@ -60,7 +62,7 @@ func git(ctx context.Context, dir string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// Version returns the release. Without one, it returns a version that sorts before all releases.
+// Version returns s.Release. If that is empty, it returns a version that sorts before all releases.
 func (s Stamp) Version() string {
 	switch {
 	case s.Release != "":
@@ -71,8 +73,8 @@ func (s Stamp) Version() string {
 	return "v0.0.0-g" + s.Commit[:12] + strings.TrimLeft(s.Commit, "0123456789abcdef")
 }
 
-// Command returns the command that builds fleetgate into a file, when it runs in the source directory. The binary
-// contains no paths of this machine, and no debug symbols.
+// Command returns the command that builds fleetgate into a file. It must be run in the source directory. The binary
+// contains no local paths and no debug symbols.
 func (s Stamp) Command(ctx context.Context, system, architecture, file string) *exec.Cmd {
 	const api = "github.com/fleetgate/fleetgate/cmd/api"
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false",

@@ -11,7 +11,7 @@ func TestStampFollowsTheRepository(t *testing.T) {
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	dir := t.TempDir()
 	run := func(args ...string) string {
-		out, err := git(t.Context(), dir, append([]string{"-c", "user.name=a", "-c", "user.email=a@example.com"},
+		out, err := runGit(t.Context(), dir, append([]string{"-c", "user.name=a", "-c", "user.email=a@example.com"},
 			args...)...)
 		if err != nil {
 			t.Fatal(err)

@@ -14,15 +14,15 @@ import (
 	"strings"
 )
 
-// archives builds the archives of the command line for all platforms, each with its SBOM.
-func (r *release) archives(ctx context.Context) error {
+// buildArchives builds the archives of the CLI for all platforms, each with its SBOM.
+func (r *release) buildArchives(ctx context.Context) error {
 	for _, system := range []string{"linux", "darwin"} {
 		for _, architecture := range architectures {
-			if err := r.archive(ctx, system, architecture); err != nil {
+			if err := r.buildArchive(ctx, system, architecture); err != nil {
 				return err
 			}
 			platform := system + "_" + architecture
-			if err := r.sbom(ctx, filepath.Join(r.work, platform), platform); err != nil {
+			if err := r.writeSBOM(ctx, filepath.Join(r.workDir, platform), platform); err != nil {
 				return err
 			}
 		}
@@ -30,11 +30,12 @@ func (r *release) archives(ctx context.Context) error {
 	return nil
 }
 
-// archive builds the archive for one platform. kubectl finds a plugin by its name, so a link gives fleetgate that name.
-func (r *release) archive(ctx context.Context, system, architecture string) error {
+// buildArchive builds the archive for one platform. The archive includes the symlink kubectl-fleetgate, because kubectl
+// finds plugins by name.
+func (r *release) buildArchive(ctx context.Context, system, architecture string) error {
 	platform := system + "_" + architecture
 	fmt.Fprintf(os.Stderr, "build: the archive for %s (the first time takes some minutes)\n", platform)
-	dir := filepath.Join(r.work, platform)
+	dir := filepath.Join(r.workDir, platform)
 	if err := execute(r.Command(ctx, system, architecture, filepath.Join(dir, "fleetgate"))); err != nil {
 		return err
 	}
@@ -42,11 +43,11 @@ func (r *release) archive(ctx context.Context, system, architecture string) erro
 		copyFile(filepath.Join("deploy", "LICENSE"), filepath.Join(dir, "LICENSE"))); err != nil {
 		return err
 	}
-	return r.pack(dir, r.file(platform+".tar.gz"))
+	return r.writeTar(dir, r.outputPath(platform+".tar.gz"))
 }
 
-// pack writes the content of a directory to a .tar or .tar.gz file. The same content always gives the same bytes.
-func (r *release) pack(dir, file string) (err error) {
+// writeTar writes the content of a directory to a .tar or .tar.gz file. The same content always gives the same bytes.
+func (r *release) writeTar(dir, file string) (err error) {
 	f, err := os.Create(file)
 	if err != nil {
 		return err
@@ -63,12 +64,12 @@ func (r *release) pack(dir, file string) (err error) {
 		if err != nil || e.IsDir() {
 			return err
 		}
-		return r.packFile(w, filepath.Join(dir, name), name)
+		return r.writeTarEntry(w, filepath.Join(dir, name), name)
 	})
 	return errors.Join(err, w.Close())
 }
 
-func (r *release) packFile(w *tar.Writer, file, name string) error {
+func (r *release) writeTarEntry(w *tar.Writer, file, name string) error {
 	header := &tar.Header{Name: name, Mode: 0o644, ModTime: r.Time}
 	if target, err := os.Readlink(file); err == nil {
 		header.Typeflag, header.Linkname, header.Mode = tar.TypeSymlink, target, 0o777
@@ -89,21 +90,21 @@ func (r *release) packFile(w *tar.Writer, file, name string) error {
 	return err
 }
 
-// checksums writes checksums.txt for all other files, in the format of sha256sum.
-func (r *release) checksums(context.Context) error {
-	files, err := os.ReadDir(r.out)
+// writeChecksums writes checksums.txt for all other files, in the format of sha256sum.
+func (r *release) writeChecksums(context.Context) error {
+	files, err := os.ReadDir(r.outDir)
 	if err != nil {
 		return err
 	}
 	var sums []byte
 	for _, f := range files {
-		content, err := os.ReadFile(filepath.Join(r.out, f.Name()))
+		content, err := os.ReadFile(filepath.Join(r.outDir, f.Name()))
 		if err != nil {
 			return err
 		}
 		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(content), f.Name())
 	}
-	return os.WriteFile(filepath.Join(r.out, "checksums.txt"), sums, 0o644)
+	return os.WriteFile(filepath.Join(r.outDir, "checksums.txt"), sums, 0o644)
 }
 
 func copyFile(from, to string) error {

@@ -20,11 +20,11 @@ import (
 // release is a release that is being built.
 type release struct {
 	program.Stamp
-	repository string // of the image, such as registry.example/fleetgate
+	repository string // the image repository, such as registry.example/fleetgate
 	push       bool
 	helm, syft string // paths of these programs
-	work       string // directory for intermediate files
-	out        string // directory for the files of the release, in work
+	workDir    string // directory for intermediate files
+	outDir     string // directory for the files of the release, inside workDir
 }
 
 var architectures = []string{"amd64", "arm64"}
@@ -51,18 +51,18 @@ func run(ctx context.Context) (err error) {
 	if r.Stamp, err = program.StampOf(ctx, ".", *version); err != nil {
 		return err
 	}
-	if err := r.check(); err != nil {
+	if err := r.validate(); err != nil {
 		return err
 	}
-	steps := []func(context.Context) error{r.image, r.archives, r.checksums, r.publish}
+	steps := []func(context.Context) error{r.buildImage, r.buildArchives, r.writeChecksums, r.publish}
 	if *archiveOnly {
 		steps = []func(context.Context) error{
-			func(ctx context.Context) error { return r.archive(ctx, runtime.GOOS, runtime.GOARCH) }, r.checksums}
+			func(ctx context.Context) error { return r.buildArchive(ctx, runtime.GOOS, runtime.GOARCH) }, r.writeChecksums}
 	}
 	return r.build(ctx, *parent, steps)
 }
 
-// build runs the steps. The directory of the version appears below parent only if all of them succeed.
+// build runs the steps. The output directory, parent/VERSION, appears only if all steps succeed.
 func (r *release) build(ctx context.Context, parent string, steps []func(context.Context) error) (err error) {
 	target := filepath.Join(parent, r.Version())
 	if _, err := os.Lstat(target); err == nil {
@@ -71,12 +71,12 @@ func (r *release) build(ctx context.Context, parent string, steps []func(context
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return err
 	}
-	if r.work, err = os.MkdirTemp(parent, ".work-*"); err != nil {
+	if r.workDir, err = os.MkdirTemp(parent, ".work-*"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(r.work)) }()
-	r.out = filepath.Join(r.work, "out")
-	if err := os.Mkdir(r.out, 0o755); err != nil {
+	defer func() { err = errors.Join(err, os.RemoveAll(r.workDir)) }()
+	r.outDir = filepath.Join(r.workDir, "out")
+	if err := os.Mkdir(r.outDir, 0o755); err != nil {
 		return err
 	}
 	for _, step := range steps {
@@ -84,16 +84,16 @@ func (r *release) build(ctx context.Context, parent string, steps []func(context
 			return err
 		}
 	}
-	if err := os.Rename(r.out, target); err != nil {
+	if err := os.Rename(r.outDir, target); err != nil {
 		return err
 	}
 	fmt.Println(target)
 	return nil
 }
 
-// file returns the path of a file of the release, such as fleetgate_v1.2.3_image.tar for "image.tar".
-func (r *release) file(suffix string) string {
-	return filepath.Join(r.out, "fleetgate_"+r.Version()+"_"+suffix)
+// outputPath returns the path of a file of the release, such as fleetgate_v1.2.3_image.tar for "image.tar".
+func (r *release) outputPath(suffix string) string {
+	return filepath.Join(r.outDir, "fleetgate_"+r.Version()+"_"+suffix)
 }
 
 // execute runs a command, and shows its output only if it fails.

@@ -17,21 +17,21 @@ import (
 	"time"
 )
 
-// patience limits each call, and each wait for a condition.
-const patience = 2 * time.Minute
+// timeout limits each call, and each wait for a condition.
+const timeout = 2 * time.Minute
 
 // Browser is a running Chromium.
 type Browser struct {
 	commands *os.File
 	ended    chan struct{}
 
-	mu       sync.Mutex
-	last     int
-	waiting  map[int]chan message
-	problems map[string][]string // by session
+	mu           sync.Mutex
+	lastID       int
+	pendingCalls map[int]chan message
+	problems     map[string][]string // by DevTools session
 }
 
-// message is an answer or an event.
+// message is a response or an event of the DevTools protocol.
 type message struct {
 	ID        int
 	SessionID string
@@ -41,7 +41,7 @@ type message struct {
 	Error     *struct{ Message string }
 }
 
-func find() (string, error) {
+func findChromium() (string, error) {
 	if path := os.Getenv("FLEETGATE_CHROMIUM"); path != "" {
 		return path, nil
 	}
@@ -53,13 +53,14 @@ func find() (string, error) {
 	return "", errors.New("there is no Chromium: run make tools, or set FLEETGATE_CHROMIUM")
 }
 
-// command returns the command of a Chromium that resolves no name, so that it reaches only what a test tells it to.
-func command(program, profile string) *exec.Cmd {
+// chromiumCommand returns the command for a Chromium that resolves no hostnames, so that it reaches only the addresses
+// that a test gives it.
+func chromiumCommand(program, profile string) *exec.Cmd {
 	args := []string{"--headless", "--remote-debugging-pipe", "--user-data-dir=" + profile, "--no-first-run",
 		"--disable-gpu", "--disable-quic", "--disable-background-networking", "--disable-component-update",
 		"--disable-sync", "--disable-extensions", "--disable-dev-shm-usage", "--no-proxy-server",
 		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"}
-	if os.Geteuid() == 0 { // it refuses to run as root otherwise
+	if os.Geteuid() == 0 { // Chromium refuses to run as root with its sandbox.
 		args = append(args, "--no-sandbox")
 	}
 	cmd := exec.Command(program, append(args, "about:blank")...)
@@ -70,9 +71,10 @@ func command(program, profile string) *exec.Cmd {
 // Start starts a browser that runs until the test ends.
 func Start(t testing.TB) *Browser {
 	t.Helper()
-	program, err := find()
+	program, err := findChromium()
 	must(t, err)
-	profile, err := os.MkdirTemp("", "chromium") // not t.TempDir, which fails if a dying process still writes there
+	// t.TempDir would fail the test if a dying process still writes to the directory.
+	profile, err := os.MkdirTemp("", "chromium")
 	must(t, err)
 	log, err := os.Create(filepath.Join(profile, "output"))
 	must(t, err)
@@ -80,12 +82,12 @@ func Start(t testing.TB) *Browser {
 	must(t, err)
 	answers, theirOut, err := os.Pipe()
 	must(t, err)
-	cmd := command(program, profile)
+	cmd := chromiumCommand(program, profile)
 	cmd.ExtraFiles, cmd.Stdout, cmd.Stderr = []*os.File{theirIn, theirOut}, log, log
 	must(t, errors.Join(cmd.Start(), theirIn.Close(), theirOut.Close(), log.Close()))
-	b := &Browser{commands: commands, ended: make(chan struct{}), waiting: map[int]chan message{},
+	b := &Browser{commands: commands, ended: make(chan struct{}), pendingCalls: map[int]chan message{},
 		problems: map[string][]string{}}
-	go b.read(answers)
+	go b.readMessages(answers)
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_, _, _ = cmd.Wait(), commands.Close(), answers.Close()
@@ -104,8 +106,9 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// read passes on answers, and keeps the exceptions of pages and what their security policy has blocked.
-func (b *Browser) read(answers *os.File) {
+// readMessages delivers responses to the pending calls. It also records the exceptions and the security policy
+// violations of pages.
+func (b *Browser) readMessages(answers *os.File) {
 	defer close(b.ended)
 	for r := bufio.NewReader(answers); ; {
 		line, err := r.ReadBytes(0)
@@ -114,11 +117,11 @@ func (b *Browser) read(answers *os.File) {
 			return
 		}
 		var logged struct{ Entry struct{ Source string } }
-		_ = json.Unmarshal(m.Params, &logged) // other events have no entry
+		_ = json.Unmarshal(m.Params, &logged) // Only log events have an Entry.
 		b.mu.Lock()
-		if answer := b.waiting[m.ID]; answer != nil {
+		if answer := b.pendingCalls[m.ID]; answer != nil {
 			answer <- m
-			delete(b.waiting, m.ID)
+			delete(b.pendingCalls, m.ID)
 		} else if m.Method == "Runtime.exceptionThrown" || logged.Entry.Source == "security" {
 			b.problems[m.SessionID] = append(b.problems[m.SessionID], string(m.Params))
 		}
@@ -126,23 +129,24 @@ func (b *Browser) read(answers *os.File) {
 	}
 }
 
-// Params are the parameters of a method of the protocol.
+// Params are the parameters of a DevTools protocol method.
 type Params map[string]any
 
-// call calls a method of the browser, or of the page of a session. into may be nil.
+// call calls a DevTools method on the page of a session, or on the browser if session is "". The result is decoded only
+// if into is not nil.
 func (b *Browser) call(session, method string, params Params, into any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	answer := make(chan message, 1)
 	b.mu.Lock()
-	b.last++
-	b.waiting[b.last] = answer
+	b.lastID++
+	b.pendingCalls[b.lastID] = answer
 	request, err := json.Marshal(struct {
 		ID      int    `json:"id"`
 		Session string `json:"sessionId,omitempty"`
 		Method  string `json:"method"`
 		Params  Params `json:"params,omitempty"`
-	}{b.last, session, method, params})
+	}{b.lastID, session, method, params})
 	if err == nil {
 		_, err = b.commands.Write(append(request, 0))
 	}

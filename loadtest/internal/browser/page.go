@@ -12,7 +12,7 @@ import (
 
 // Page is a window with storage and a cache of its own. Its methods fail the test on errors.
 type Page struct {
-	// Close closes the page. The end of the test does so too.
+	// Close closes the page. It is also called when the test ends.
 	Close func()
 
 	t       testing.TB
@@ -41,15 +41,15 @@ func (b *Browser) NewPage(t testing.TB) *Page {
 	return p
 }
 
-// Call calls a method of the protocol, and returns its result.
+// Call calls a DevTools protocol method on the page, and returns its result.
 func (p *Page) Call(method string, params Params) (result json.RawMessage) {
 	p.t.Helper()
 	must(p.t, p.browser.call(p.session, method, params, &result))
 	return result
 }
 
-// Go navigates as a user who types an address. It does not wait for the page.
-func (p *Page) Go(url string) {
+// Navigate opens a URL as if a user had typed it. It does not wait for the page to load.
+func (p *Page) Navigate(url string) {
 	p.t.Helper()
 	p.Call("Page.navigate", Params{"url": url})
 }
@@ -70,7 +70,7 @@ func (p *Page) evaluate(expression string, into any) error {
 	return json.Unmarshal(out.Result.Value, into)
 }
 
-// Eval stores the value of a JavaScript expression, or of its promise.
+// Eval evaluates a JavaScript expression, awaits it if it is a promise, and decodes the value.
 func (p *Page) Eval(expression string, into any) {
 	p.t.Helper()
 	if err := p.evaluate(expression, into); err != nil {
@@ -78,11 +78,11 @@ func (p *Page) Eval(expression string, into any) {
 	}
 }
 
-// Wait waits until an expression is true. Until then it may fail, as it does during a navigation.
+// Wait waits until a JavaScript expression is true. It ignores evaluation errors, which occur during a navigation.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
 	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(25 * time.Millisecond) {
+	for end := time.Now().Add(timeout); time.Now().Before(end); time.Sleep(25 * time.Millisecond) {
 		ok := false
 		if err = p.evaluate("Boolean("+expression+")", &ok); ok {
 			return
@@ -90,12 +90,12 @@ func (p *Page) Wait(expression string) {
 	}
 	text := ""
 	_ = p.evaluate(`location.href + "\n" + document.body.innerText`, &text)
-	p.t.Fatalf("not true within %v: %s (%v)\n%s\n%q", patience, expression, err, text, p.Problems())
+	p.t.Fatalf("not true within %v: %s (%v)\n%s\n%q", timeout, expression, err, text, p.Problems())
 }
 
-// Quote returns a JavaScript literal.
+// Quote returns text as a JavaScript string literal.
 func Quote(text string) string {
-	literal, _ := json.Marshal(text) // a string is always encoded
+	literal, _ := json.Marshal(text) // Encoding a string cannot fail.
 	return string(literal)
 }
 
@@ -105,13 +105,14 @@ func Find(selector, text string) string {
 		Quote(selector), Quote(text))
 }
 
-// See waits for an element that matches a selector and shows a text.
-func (p *Page) See(selector, text string) {
+// WaitForText waits for an element that matches a selector and shows a text.
+func (p *Page) WaitForText(selector, text string) {
 	p.t.Helper()
 	p.Wait(Find(selector, text))
 }
 
-// Click waits until nothing covers such an element, and clicks it in the same turn, so that it cannot move meanwhile.
+// Click waits for an uncovered element that matches a selector and shows a text, and clicks it. The check and the click
+// run in the same script, so that the element cannot move in between.
 func (p *Page) Click(selector, text string) {
 	p.t.Helper()
 	p.Wait(`(e => {
@@ -123,7 +124,7 @@ func (p *Page) Click(selector, text string) {
 	})(` + Find(selector, text) + ")")
 }
 
-// Press presses keys: characters, Enter, Escape or Tab.
+// Press presses keys in order. Each key is a character, "Enter", "Escape" or "Tab".
 func (p *Page) Press(keys ...string) {
 	p.t.Helper()
 	for _, key := range keys {
@@ -138,7 +139,7 @@ func (p *Page) Press(keys ...string) {
 	}
 }
 
-// Problems returns the uncaught exceptions of the page, and what its security policy has blocked.
+// Problems returns the uncaught exceptions and the security policy violations of the page.
 func (p *Page) Problems() []string {
 	p.browser.mu.Lock()
 	defer p.browser.mu.Unlock()

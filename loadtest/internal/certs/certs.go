@@ -20,7 +20,7 @@ type Pair struct {
 	PEM, KeyPEM []byte
 }
 
-// New returns a certificate with a new ECDSA P-256 key. It signs itself if issuer is nil. A template without a serial
+// New returns a certificate with a new ECDSA P-256 key. It is self-signed if issuer is nil. A template without a serial
 // number gets a random one.
 func New(template *x509.Certificate, issuer *tls.Certificate) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -30,7 +30,7 @@ func New(template *x509.Certificate, issuer *tls.Certificate) (Pair, error) {
 	return ForKey(template, key, issuer)
 }
 
-// ForKey is like New, for a key that exists.
+// ForKey is like New, but uses an existing key.
 func ForKey(template *x509.Certificate, key crypto.Signer, issuer *tls.Certificate) (Pair, error) {
 	if issuer == nil {
 		issuer = &tls.Certificate{Leaf: template, PrivateKey: key}

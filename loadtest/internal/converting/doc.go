@@ -1,2 +1,3 @@
-// Package converting contains only a test. It compares the cost of `fleetgate convert` with that of an earlier release.
+// Package converting contains only a test, which compares the cost of `fleetgate convert` in this release and in an
+// earlier release.
 package converting

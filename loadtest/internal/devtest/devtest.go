@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package devtest runs fleetgate dev, or another command that keeps running, for a test, and waits for other processes.
+// Package devtest runs long-running commands, such as fleetgate dev, for tests. It also polls for conditions that
+// depend on other processes.
 package devtest
 
 import (
@@ -14,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/local"
 )
 
-// patience is how long a command may take to start or to stop on a busy machine.
-const patience = 3 * time.Minute
+// commandTimeout is how long a command may take to start or to stop on a busy machine.
+const commandTimeout = 3 * time.Minute
 
 // Command is a running command. It ends with the test binary at the latest.
 type Command struct {
@@ -44,8 +45,8 @@ func (c *Command) Output() string {
 func (c *Command) Await(pattern string) {
 	c.t.Helper()
 	expected := regexp.MustCompile(pattern)
-	Until(c.t, "the command prints "+pattern, patience, func() bool {
-		ended := c.ended()
+	Until(c.t, "the command prints "+pattern, commandTimeout, func() bool {
+		ended := c.hasExited()
 		printed := expected.MatchString(c.Output())
 		if !printed && ended {
 			c.t.Fatalf("the command has ended without printing %s", pattern)
@@ -54,7 +55,7 @@ func (c *Command) Await(pattern string) {
 	})
 }
 
-func (c *Command) ended() bool {
+func (c *Command) hasExited() bool {
 	select {
 	case <-c.process.Ended():
 		return true
@@ -65,20 +66,20 @@ func (c *Command) ended() bool {
 
 // Signal sends a signal to the command, unless it has ended.
 func (c *Command) Signal(s syscall.Signal) {
-	if !c.ended() {
+	if !c.hasExited() {
 		_ = syscall.Kill(c.process.PID(), s)
 	}
 }
 
-// Stop ends the command with a signal, unless it has ended. The test fails unless its exit code is 0. If the test has
-// failed, Stop logs the end of the output.
+// Stop ends the command with a signal, unless it has already exited. The test fails unless the exit code is 0. If the
+// test has failed, Stop logs the end of the output.
 func (c *Command) Stop(s syscall.Signal) {
 	c.t.Helper()
 	c.Signal(s)
 	select {
 	case <-c.process.Ended():
-	case <-time.After(patience):
-		c.t.Errorf("the command did not end within %v of the signal %q", patience, s)
+	case <-time.After(commandTimeout):
+		c.t.Errorf("the command did not end within %v of the signal %q", commandTimeout, s)
 	}
 	if err := c.process.Stop(); err != nil {
 		c.t.Errorf("the command ended with %v", err)
@@ -100,15 +101,16 @@ func (c *Command) logIfFailed() {
 	}
 }
 
-// Until polls a condition, because other processes send no events. The test fails after the limit. It asks less often
-// the longer it waits and the longer an answer takes, since a condition that starts a program would otherwise take the
-// CPU from what it waits for. The time that it returns may therefore be a second too long.
+// Until polls ok until it returns true, and fails the test if that takes longer than limit. Polling is necessary
+// because other processes send no events. The pauses grow with the time waited and with the duration of ok, since a
+// check that starts a program would otherwise take CPU from the process under test. The elapsed time that Until returns
+// may therefore be up to a second too long.
 func Until(t testing.TB, what string, limit time.Duration, ok func() bool) time.Duration {
 	t.Helper()
 	return poll(t, what, limit, time.Second, ok)
 }
 
-// Time is like Until, for callers that measure the time. It pauses only 2 ms between two questions.
+// Time is like Until, but pauses only 2 ms between checks. It is for callers that need an accurate elapsed time.
 func Time(t testing.TB, what string, limit time.Duration, ok func() bool) time.Duration {
 	t.Helper()
 	return poll(t, what, limit, 0, ok)

@@ -12,20 +12,20 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
-// balancer forwards TCP connections to its servers in turn, as a Service does. It knows nothing of their health.
+// balancer forwards TCP connections to its servers in round-robin order, like a Service. It does no health checks.
 type balancer struct {
 	host     *machine.Host
 	port     uint16
 	listener net.Listener
 	servers  []string
 
-	mu   sync.Mutex
-	turn int
-	open map[net.Conn]bool // the connections of clients
+	mu      sync.Mutex
+	counter int
+	clients map[net.Conn]bool // the open client connections
 }
 
 func newBalancer(host *machine.Host, servers ...string) (b *balancer, err error) {
-	b = &balancer{host: host, servers: servers, open: map[net.Conn]bool{}}
+	b = &balancer{host: host, servers: servers, clients: map[net.Conn]bool{}}
 	if b.listener, b.port, err = host.Listen(); err != nil {
 		return nil, err
 	}
@@ -41,13 +41,13 @@ func newBalancer(host *machine.Host, servers ...string) (b *balancer, err error)
 	return b, nil
 }
 
-func (b *balancer) address() string { return b.host.At(b.port) }
+func (b *balancer) address() string { return b.host.Addr(b.port) }
 
 func (b *balancer) forward(client net.Conn) {
-	defer b.forget(client)
+	defer b.closeClient(client)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	server, err := b.host.Dial(ctx, "tcp", b.choose(client))
+	server, err := b.host.Dial(ctx, "tcp", b.pickServer(client))
 	if err != nil {
 		return
 	}
@@ -58,26 +58,26 @@ func (b *balancer) forward(client net.Conn) {
 	_, _ = io.Copy(client, server)
 }
 
-func (b *balancer) choose(client net.Conn) string {
+func (b *balancer) pickServer(client net.Conn) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.turn++
-	b.open[client] = true
-	return b.servers[b.turn%len(b.servers)]
+	b.counter++
+	b.clients[client] = true
+	return b.servers[b.counter%len(b.servers)]
 }
 
-func (b *balancer) forget(client net.Conn) {
+func (b *balancer) closeClient(client net.Conn) {
 	_ = client.Close()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.open, client)
+	delete(b.clients, client)
 }
 
 func (b *balancer) close() {
 	_ = b.listener.Close()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for c := range b.open {
+	for c := range b.clients {
 		_ = c.Close()
 	}
 }

@@ -64,14 +64,14 @@ func containment(trials []result.Trial) string {
 	for _, t := range trials {
 		if t.Moves != nil && planOf(t).hitsOneCluster() {
 			count, leaders = count+1, leaders+t.Leaders
-			moves, lists = moves+t.Moves[quietName], lists+t.Lists[quietName]
+			moves, lists = moves+t.Moves[quietClusterName], lists+t.Lists[quietClusterName]
 		}
 	}
 	return fmt.Sprintf("In the %d trials that hit only one member cluster, the leader changed %d times, "+
 		"and the other cluster had\n%d moves of shards and %d full lists.\n", count, leaders, moves, lists)
 }
 
-func planOf(t result.Trial) (p plan) {
+func planOf(t result.Trial) (p trialPlan) {
 	for _, k := range allKinds() {
 		if slices.ContainsFunc(t.Faults, func(f result.Fault) bool { return f.Kind == k.name }) {
 			p.kinds = append(p.kinds, k)
@@ -116,7 +116,7 @@ func failures(runs []*result.Run) string {
 	for _, run := range runs {
 		for _, t := range run.Trials {
 			if len(t.Failures) > 0 {
-				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultsOf(t), broken(t)})
+				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultNames(t), broken(t)})
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func previousTable(runs []*result.Run) string {
 	rows := [][]string{{"faults", "what was broken", "moves / leaders / lists"}}
 	for _, run := range runs {
 		for _, t := range run.Trials {
-			rows = append(rows, []string{faultsOf(t), cmp.Or(broken(t), "nothing"), churn([]result.Trial{t})})
+			rows = append(rows, []string{faultNames(t), cmp.Or(broken(t), "nothing"), churn([]result.Trial{t})})
 		}
 	}
 	return readme.Table(rows)
@@ -154,7 +154,7 @@ func churn(trials []result.Trial) string {
 	var moves, leaders, lists int
 	for _, t := range trials {
 		if t.Moves != nil {
-			moves, leaders, lists = max(moves, total(t.Moves)), max(leaders, t.Leaders), max(lists, total(t.Lists))
+			moves, leaders, lists = max(moves, sumCounts(t.Moves)), max(leaders, t.Leaders), max(lists, sumCounts(t.Lists))
 			text = fmt.Sprintf("%d / %d / %d", moves, leaders, lists)
 		}
 	}
@@ -179,16 +179,16 @@ func faultsTable(trials []result.Trial) string {
 				passed++
 			}
 		}
-		rows = append(rows, []string{"`" + k.name + "`", k.about, fmt.Sprintf("%d of %d", passed, len(with)),
-			cmp.Or(effects(k, judge.Lost, judge.Refused, judge.WentBack), "nothing"), waits(k, with, alone),
-			churn(alone), cmp.Or(k.operator, "do nothing")})
+		rows = append(rows, []string{"`" + k.name + "`", k.description, fmt.Sprintf("%d of %d", passed, len(with)),
+			cmp.Or(effects(k, judge.RequestLost, judge.ValidUserDenied, judge.VersionRegressed), "nothing"), waits(k, with, alone),
+			churn(alone), cmp.Or(k.manualFix, "do nothing")})
 	}
 	return readme.Table(rows)
 }
 
 func effects(k *kind, rules ...judge.Rule) string {
 	var texts []string
-	for _, x := range k.excuses {
+	for _, x := range k.exemptions {
 		if slices.Contains(rules, x.rule) {
 			texts = append(texts, x.effect)
 		}
@@ -212,7 +212,7 @@ func waits(k *kind, with, alone []result.Trial) string {
 	default:
 		text = fmt.Sprintf("%.1f s", slowest(alone))
 	}
-	if excused := effects(k, judge.Late); excused != "" {
+	if excused := effects(k, judge.LateChange); excused != "" {
 		return excused + "; then " + text
 	}
 	return text

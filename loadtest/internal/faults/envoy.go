@@ -25,13 +25,13 @@ import (
 type envoy struct {
 	*machine.Process
 	*prober
-	name         string
-	servers      []*replica // that it may get its configuration from
-	certificates string     // host:port
+	name       string
+	servers    []*replica // the replicas that it may get its configuration from
+	certServer string     // the host:port at which it requests certificates
 
-	pod  string // the name of its Pod
-	pods int    // how many it has had
-	dir  string // the state of this Pod
+	pod      string // the name of its Pod
+	podCount int    // the number of Pods that it has had
+	dir      string // the state directory of the current Pod
 }
 
 func (r *rig) newEnvoy(name, certificates string, servers ...*replica) (*envoy, error) {
@@ -39,14 +39,14 @@ func (r *rig) newEnvoy(name, certificates string, servers ...*replica) (*envoy, 
 	if err != nil {
 		return nil, err
 	}
-	e := &envoy{name: name, servers: servers, certificates: certificates,
+	e := &envoy{name: name, servers: servers, certServer: certificates,
 		Process: &machine.Process{Host: host, Log: filepath.Join(r.dir, "envoy-"+name+".log")}}
 	e.prober = r.newProber(e)
 	r.onClose(e.Kill)
 	return e, nil
 }
 
-// deployment is what the rig needs of the Deployment that Fleetgate has created for the Gateway.
+// deployment holds the fields that the rig needs from the Deployment that Fleetgate creates for the Gateway.
 type deployment struct {
 	Metadata metav1.ObjectMeta
 	Spec     struct {
@@ -69,7 +69,7 @@ func (r *rig) awaitFleet(ctx context.Context) error {
 // createPod creates a Pod, writes its token to a file, and returns its UID.
 func (r *rig) createPod(ctx context.Context, meta metav1.ObjectMeta, account, tokenFile string) (string, error) {
 	in := coreAPI + "/namespaces/" + meta.Namespace
-	metadata, _ := json.Marshal(meta) // it is plain data
+	metadata, _ := json.Marshal(meta) // Encoding plain data cannot fail.
 	var pod struct{ Metadata metav1.ObjectMeta }
 	err := r.cluster.do(ctx, "POST", in+"/pods", fmt.Sprintf(`{apiVersion: v1, kind: Pod, metadata: %s,
   spec: {serviceAccountName: %s, containers: [{name: main, image: fleetgate}]}}`, metadata, account), &pod)
@@ -83,15 +83,15 @@ func (r *rig) createPod(ctx context.Context, meta metav1.ObjectMeta, account, to
 	return string(pod.Metadata.UID), errors.Join(err, os.WriteFile(tokenFile, []byte(token.Status.Token), 0o600))
 }
 
-// replacePod gives a stopped Envoy a new Pod, with nothing of the last one.
+// replacePod gives a stopped Envoy a new Pod, which keeps no state from the previous Pod.
 func (r *rig) replacePod(ctx context.Context, e *envoy) error {
 	if e.pod != "" {
 		if err := r.cluster.do(ctx, "DELETE", r.tenants.path(coreAPI, 0, "pods/"+e.pod), "", nil); err != nil {
 			return err
 		}
 	}
-	e.pod = fmt.Sprintf("envoy-%s%03d", e.name, e.pods)
-	e.pods++
+	e.pod = fmt.Sprintf("envoy-%s%03d", e.name, e.podCount)
+	e.podCount++
 	e.dir = filepath.Join(r.dir, e.pod)
 	if err := os.Mkdir(e.dir, 0o700); err != nil {
 		return err
@@ -103,22 +103,22 @@ func (r *rig) replacePod(ctx context.Context, e *envoy) error {
 		owner.Name, token)
 	e.Env = []string{"POD_NAME=" + e.pod, "POD_UID=" + uid}
 	e.Args = []string{r.program, "proxy", "run", "--cluster", clusterName, "--namespace", owner.Namespace, "--gateway",
-		"web", "--certificates", e.certificates, "--authority", e.servers[0].keys.Proxies.CertFile(), "--token", token,
+		"web", "--certificates", e.certServer, "--authority", e.servers[0].keys.Proxies.CertFile(), "--token", token,
 		"--state-dir", e.dir, "--envoy", r.programs.envoy, "--concurrency", "1"}
 	for _, p := range e.servers {
-		e.Args = append(e.Args, "--xds", p.Host.At(xdsPort))
+		e.Args = append(e.Args, "--xds", p.Host.Addr(xdsPort))
 	}
 	return err
 }
 
-// markReady does what the kubelet does once an Envoy serves.
+// markReady marks an Envoy's Pod as running and ready, as the kubelet would.
 func (r *rig) markReady(ctx context.Context, e *envoy) error {
 	return r.cluster.do(ctx, "PATCH", r.tenants.path(coreAPI, 0, "pods/"+e.pod+"/status"),
 		`{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}`, nil)
 }
 
-// serversWith returns the replicas for which a counter of Envoy's own, such as rq_active, is not zero.
-func (e *envoy) serversWith(ctx context.Context, counter string) (found []*replica) {
+// serversWithCounter returns the replicas for which an Envoy upstream counter, such as rq_active, is not zero.
+func (e *envoy) serversWithCounter(ctx context.Context, counter string) (found []*replica) {
 	ctx, cancel := context.WithTimeout(ctx, e.client.Timeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/clusters", nil) // the URL is valid
@@ -132,7 +132,7 @@ func (e *envoy) serversWith(ctx context.Context, counter string) (found []*repli
 	defer func() { _ = resp.Body.Close() }()
 	text, _ := io.ReadAll(resp.Body)
 	for _, p := range e.servers {
-		line := regexp.QuoteMeta(strings.Join([]string{"xds", p.Host.At(xdsPort), counter, ""}, "::"))
+		line := regexp.QuoteMeta(strings.Join([]string{"xds", p.Host.Addr(xdsPort), counter, ""}, "::"))
 		if matched, _ := regexp.Match(line+"[1-9]", text); matched {
 			found = append(found, p)
 		}

@@ -18,19 +18,19 @@ import (
 )
 
 // untimed has limits that only end a test which hangs.
-var untimed = limits{finding: 5 * time.Minute, request: 2 * time.Minute, heal: 5 * time.Minute}
+var untimed = timeLimits{finding: 5 * time.Minute, request: 2 * time.Minute, heal: 5 * time.Minute}
 
 // TestSomeFaults runs a few trials of the study, one after another on the same rig.
 func TestSomeFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts API servers, replicas and Envoys: run without -short")
 	}
-	if err := machine.Try(); errors.Is(err, machine.ErrUnsupported) {
+	if err := machine.CheckSupport(); errors.Is(err, machine.ErrUnsupported) {
 		t.Skip("NO FAULT WAS INJECTED: ", err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	var plans []plan
+	var plans []trialPlan
 	for _, names := range [][]string{
 		{"disk-read-only"}, {"disk-full-start"}, {"partition", "envoy-replaced"}, {"bit-page-count"},
 	} {
@@ -38,7 +38,7 @@ func TestSomeFaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		plans = append(plans, plan{number: len(plans) + 1, kinds: kinds, replicas: 3, leader: len(plans) % 2})
+		plans = append(plans, trialPlan{number: len(plans) + 1, kinds: kinds, replicas: 3, leaderFault: len(plans) % 2})
 	}
 	program, err := build.Command(t.Context(), "fleetgate", t.TempDir())
 	if err != nil {
@@ -48,14 +48,14 @@ func TestSomeFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := newSite(t.Context(), programs, untimed, 1, plans)
+	s, err := newTestbed(t.Context(), programs, untimed, 1, plans)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.close()
 	judged := 0
 	s.run(t.Context(), plans, 1, func(trial result.Trial, logs string) {
-		describe(t.Output(), trial, logs)
+		printTrial(t.Output(), trial, logs)
 		judged++
 		if len(trial.Failures) > 0 || trial.Requests == 0 {
 			t.Fail()
@@ -69,18 +69,18 @@ func TestSomeFaults(t *testing.T) {
 func TestSchedules(t *testing.T) {
 	all := allKinds()
 	for seed := range uint64(50) {
-		plans := schedule(seed, all, 500)
+		plans := scheduleTrials(seed, all, 500)
 		drawn, faults, paired, long, five := map[string]bool{}, 0, 0, 0, 0
 		for _, p := range plans {
 			for _, k := range p.kinds {
 				drawn[k.name] = true
 			}
 			faults, paired = faults+len(p.kinds), paired+len(p.kinds)/2*2
-			long += int(p.lasts / longFault)
+			long += int(p.minDuration / longFault)
 			if p.replicas == 5 {
 				five++
 			}
-			if p.losesMajority() && p.any(func(k *kind) bool { return k.loses }) {
+			if p.losesMajority() && p.hasKind(func(k *kind) bool { return k.losesState }) {
 				t.Errorf("seed %d: %s may need a person to recover the group", seed, p)
 			}
 		}
@@ -88,8 +88,10 @@ func TestSchedules(t *testing.T) {
 			t.Errorf("seed %d: %d of %d kinds, %d faults, %d in pairs, %d long trials, %d with five replicas", seed,
 				len(drawn), len(all), faults, paired, long, five)
 		}
-		short := schedule(seed, all, 100)
-		same := func(a, b plan) bool { return a.String() == b.String() && a.leader == b.leader && a.gap == b.gap }
+		short := scheduleTrials(seed, all, 100)
+		same := func(a, b trialPlan) bool {
+			return a.String() == b.String() && a.leaderFault == b.leaderFault && a.gap == b.gap
+		}
 		if !slices.EqualFunc(short, plans[:len(short)], same) {
 			t.Errorf("seed %d: a trial depends on the count, so it cannot be repeated", seed)
 		}
@@ -100,7 +102,7 @@ func TestTenantsAreFoundInAViewWithoutNamespaces(t *testing.T) {
 	r := &rig{tenants: &tenants{namespaces: spreadNamespaces("rig")}}
 	p := &replica{Process: &machine.Process{Host: &machine.Host{}}}
 	const start, half = "0000000000000000", "8000000000000000"
-	v := api.View{Replicas: []api.Replica{{ID: "one", Raft: p.Host.At(raftPort)}}, Shards: []api.Shard{
+	v := api.View{Replicas: []api.Replica{{ID: "one", Raft: p.Host.Addr(raftPort)}}, Shards: []api.Shard{
 		{ID: 1, Cluster: clusterName, From: start, To: half, Owner: "one"},
 		{ID: 2, Cluster: clusterName, From: half, To: start, Owner: "two"}}}
 	if got, want := r.tenantsOf(v, p), r.tenants.namespaces[:2]; !slices.Equal(got, want) {
@@ -135,12 +137,12 @@ func TestMovesAndLeadersAreCounted(t *testing.T) {
 	m := newChurnMeter(slog.New(slog.DiscardHandler))
 	for _, step := range [][3]string{{"a", "a", "b"}, {"a", "a", ""}, {"b", "a", "b"}, {"b", "b", "b"}, {"b", "a", "c"}} {
 		m.observe(api.View{Leader: step[0], Shards: []api.Shard{
-			{ID: 1, Cluster: clusterName, Owner: step[1]}, {ID: 2, Cluster: quietName, Owner: step[2]}}})
+			{ID: 1, Cluster: clusterName, Owner: step[1]}, {ID: 2, Cluster: quietClusterName, Owner: step[2]}}})
 	}
-	if c := m.take(); c.Leaders != 1 || c.Moves[clusterName] != 2 || c.Moves[quietName] != 1 {
+	if c := m.takeCounts(); c.LeaderChanges != 1 || c.Moves[clusterName] != 2 || c.Moves[quietClusterName] != 1 {
 		t.Errorf("the counts are %+v, want one leader, two moves at home and one elsewhere", c)
 	}
-	if c := m.take(); c.Leaders+total(c.Moves) > 0 {
+	if c := m.takeCounts(); c.LeaderChanges+sumCounts(c.Moves) > 0 {
 		t.Errorf("%+v is counted twice", c)
 	}
 }

@@ -11,51 +11,52 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
 )
 
-// target is what a fault is injected into.
+// target is the component that a fault is injected into.
 type target int
 
 const (
-	onReplica target = iota // one replica; two such faults at once have different victims
-	onEnvoy                 // the Envoy a
-	onEdge                  // the edge replica
-	onGroup                 // more than one part, so it is never paired
+	targetReplica target = iota // one replica; two concurrent faults hit different replicas
+	targetEnvoy                 // the Envoy rig.a
+	targetEdge                  // the edge replica
+	targetGroup                 // several components; never paired with another fault
 )
 
-// kind is a kind of fault. Unless it has an excuse, the judge makes no exception for it.
+// kind is a kind of fault. The judge enforces all rules during the fault, except as listed in exemptions.
 type kind struct {
-	name, about string
-	target      target
-	weight      int // how often it is drawn, compared with others
-	victim      role
-	replicas    int           // the size of the group that it needs; 0 = any
-	lasts       time.Duration // at least
+	name, description string
+	target            target
+	weight            int // the relative probability of choosing this kind
+	victim            victimRole
+	replicas          int           // the group size that the fault needs; 0 means any
+	minDuration       time.Duration // how long the fault lasts at least
 
-	lasting  bool // it lasts until the trial ends it
-	weakens  bool // its victim does not count toward a majority of well replicas
-	loses    bool // its victim may lose its state
-	follower bool // its victim never leads
-	snapshot bool // it needs logs that lack their first entries
-	previous bool // it needs a rig that runs the previous release
+	persistent    bool // the fault lasts until the trial ends it
+	weakensQuorum bool // the victim does not count toward a majority of healthy replicas
+	losesState    bool // the victim may lose its state
+	followerOnly  bool // the victim is never the leader
+	needsSnapshot bool // the logs must be trimmed, so that a replica without state needs a snapshot
+	needsPrevious bool // the rig must run the previous release
 
-	ofCluster bool // it hits only the member cluster, so the leader and the quiet cluster must not notice it
-	harmless  bool // watches still deliver, so no shard may move, and changes take at most promptly
+	clusterOnly bool // the fault hits only the member cluster; the leader and the quiet cluster must be unaffected
+	harmless    bool // watches still work, so no shard may move, and changes must arrive within harmlessChangeLimit
 
-	// named matches the finding of status that names the fault. VICTIM stands for the replica, and POD for the Envoy a.
-	// It is empty for faults that are over at once, or that leave everything working.
-	named     string
-	detection time.Duration // how much longer than for others that may take
-	excuses   []excuse
-	operator  string // what a person must do, beyond ending the fault itself
+	// findingPattern matches the finding with which fleetgate status reports the fault. VICTIM stands for the replica,
+	// and POD for the Pod of the Envoy rig.a. The pattern is empty for faults that are over at once, or that leave
+	// everything working.
+	findingPattern string
+	detectionDelay time.Duration // extra time allowed for the finding to appear
+	exemptions     []exemption
+	manualFix      string // what an operator must do, beyond ending the fault itself
 
-	// inject begins the fault, and confirms its effect. It registers what ends the fault with untilEnd.
+	// inject begins the fault, and confirms its effect. It registers the function that ends the fault with undoAtEnd.
 	inject func(*fault)
 }
 
-// excuse suspends a rule for some Envoys while a fault lasts.
-type excuse struct {
+// An exemption suspends one of the judge's rules for the selected Envoys while a fault lasts.
+type exemption struct {
 	rule   judge.Rule
 	envoys func(*rig) []*envoy
-	effect string // for the manual: what happens instead
+	effect string // the resulting behavior, as the manual describes it
 }
 
 func noEnvoy(*rig) []*envoy     { return nil }
@@ -63,30 +64,30 @@ func envoyA(r *rig) []*envoy    { return []*envoy{r.a} }
 func edgeEnvoy(r *rig) []*envoy { return []*envoy{r.e} }
 
 var (
-	noMajority = excuse{judge.Late, (*rig).envoys, "until a majority is back"}
-	noEdge     = excuse{judge.Late, edgeEnvoy, "at its Envoys until it ends, as they know no other replica"}
-	// These two hold only while an Envoy restarts, so whileAway opens them.
-	restarted = excuse{judge.Lost, noEnvoy, "an Envoy answers nothing while it restarts"}
-	lastCopy  = excuse{judge.WentBack, noEnvoy, "without a majority, it may start without the last changes"}
+	lateWithoutQuorum = exemption{judge.LateChange, (*rig).envoys, "until a majority is back"}
+	lateWithoutEdge   = exemption{judge.LateChange, edgeEnvoy, "at its Envoys until it ends, as they know no other replica"}
+	// The next two exemptions apply only while an Envoy restarts, so withEnvoyDowntime activates them.
+	lostInRestart     = exemption{judge.RequestLost, noEnvoy, "an Envoy answers nothing while it restarts"}
+	staleAfterRestart = exemption{judge.VersionRegressed, noEnvoy, "without a majority, it may start without the last changes"}
 )
 
-// promptly is the time that a change may take during a harmless fault.
-const promptly = 3 * time.Second
+// harmlessChangeLimit is the time that a change may take during a harmless fault.
+const harmlessChangeLimit = 3 * time.Second
 
-// Patterns of findings.
+// Patterns that match findings.
 const (
-	noLeader = "no leader"
-	silent   = "VICTIM.*(does not answer|behind)"
+	noLeaderPattern     = "no leader"
+	unresponsivePattern = "VICTIM.*(does not answer|behind)"
 )
 
 func (k *kind) pairsWith(other *kind) bool {
-	return k.name != other.name && k.target != onGroup && other.target != onGroup &&
-		(k.target == onReplica || k.target != other.target) && !(k.usesSecondAPIServer() && other.usesSecondAPIServer())
+	return k.name != other.name && k.target != targetGroup && other.target != targetGroup &&
+		(k.target == targetReplica || k.target != other.target) && !(k.usesSecondAPIServer() && other.usesSecondAPIServer())
 }
 
-// startsFromLastCopy reports whether an Envoy that starts during the fault may lack the last changes.
-func (k *kind) startsFromLastCopy() bool {
-	return slices.ContainsFunc(k.excuses, func(x excuse) bool { return x.rule == lastCopy.rule })
+// mayStartStale reports whether an Envoy that starts during the fault may lack the last changes.
+func (k *kind) mayStartStale() bool {
+	return slices.ContainsFunc(k.exemptions, func(x exemption) bool { return x.rule == staleAfterRestart.rule })
 }
 
 func (k *kind) usesSecondAPIServer() bool { return strings.HasPrefix(k.name, "api-server-") }
@@ -94,10 +95,10 @@ func (k *kind) usesSecondAPIServer() bool { return strings.HasPrefix(k.name, "ap
 // allKinds returns all kinds, in the order of the manual.
 func allKinds() []*kind {
 	return slices.Concat(diskKinds, damageKinds, volumeKinds, processKinds, networkKinds, apiKinds, memberKinds,
-		clockKinds, envoyKinds, edgeKinds, nineKinds(), operationKinds(), upgradeKinds())
+		clockKinds, envoyKinds, edgeKinds, largeGroupKinds(), operationKinds(), upgradeKinds())
 }
 
-// kindsNamed returns the kinds with the given names, which then have equal weights, or all if there are no names.
+// kindsNamed returns the kinds with the given names, all with equal weight. If names is empty, it returns all kinds.
 func kindsNamed(names []string) (found []*kind, err error) {
 	all := allKinds()
 	if len(names) == 0 {
@@ -106,7 +107,7 @@ func kindsNamed(names []string) (found []*kind, err error) {
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(k *kind) bool { return k.name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no kind of fault %q: the kinds are %s", name, plan{kinds: all})
+			return nil, fmt.Errorf("there is no kind of fault %q: the kinds are %s", name, trialPlan{kinds: all})
 		}
 		once := *all[i]
 		once.weight = 1

@@ -19,7 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
-// backup is the files of one backup.
+// backup holds the file paths and the age recipient of one backup.
 type backup struct {
 	dir, file, identity, recipient string
 }
@@ -33,12 +33,12 @@ func (f *fault) takeBackup() (b backup) {
 	b.file, b.identity = filepath.Join(b.dir, "backup"), filepath.Join(b.dir, "identity")
 	b.recipient = identity.Recipient().String()
 	f.must(os.WriteFile(b.identity, []byte(identity.String()), 0o600))
-	f.fail(judge.NotHealed, "the backup", f.backUp(b, adminAddress))
+	f.failOnError(judge.NotHealed, "the backup", f.runBackupCommand(b, adminAddress))
 	return b
 }
 
-func (f *fault) backUp(b backup, server string) error {
-	_, err := f.fleetgate(f.ctx, f.victim, "backup", b.file, "--server", server, "--recipient", b.recipient,
+func (f *fault) runBackupCommand(b backup, server string) error {
+	_, err := f.runFleetgate(f.ctx, f.victim, "backup", b.file, "--server", server, "--recipient", b.recipient,
 		"--keys-dir", f.keys.dir)
 	return err
 }
@@ -54,17 +54,18 @@ func (f *fault) interruptBackup() {
 			go f.relayUntilArchive(c, &interrupted)
 		}
 	}()
-	err = f.backUp(b, fmt.Sprint("127.0.0.1:", port))
+	err = f.runBackupCommand(b, fmt.Sprint("127.0.0.1:", port))
 	f.must(expect(interrupted.Load(), "the replica has sent no backup (%v)", err))
 	f.must(f.victim.Start())
-	f.fail(judge.WrongAnswer, "the backup", expect(err != nil, "an interrupted backup has succeeded"))
-	_, err = f.fleetgate(f.ctx, f.victim, "store", "check", b.file, "--identity-file", b.identity)
-	f.fail(judge.WrongAnswer, "the earlier backup", err)
+	f.failOnError(judge.WrongAnswer, "the backup", expect(err != nil, "an interrupted backup has succeeded"))
+	_, err = f.runFleetgate(f.ctx, f.victim, "store", "check", b.file, "--identity-file", b.identity)
+	f.failOnError(judge.WrongAnswer, "the earlier backup", err)
 	files, err := os.ReadDir(b.dir)
-	f.fail(judge.WrongAnswer, "the backup", expect(len(files) == 2, "it has left files: %v (%v)", files, err))
+	f.failOnError(judge.WrongAnswer, "the backup", expect(len(files) == 2, "it has left files: %v (%v)", files, err))
 }
 
-// relayUntilArchive connects a command to the victim's admin port, and kills the victim in the middle of an archive.
+// relayUntilArchive relays a command's connection to the victim's admin port, and kills the victim while it sends the
+// backup archive.
 func (f *fault) relayUntilArchive(command net.Conn, interrupted *atomic.Bool) {
 	defer func() { _ = command.Close() }()
 	admin, err := f.victim.Host.Dial(f.ctx, "tcp", adminAddress)
@@ -91,50 +92,52 @@ func (t *trial) loseAllVolumes() {
 	for _, p := range t.replicas {
 		t.keepDown(p, syscall.SIGKILL)
 	}
-	t.each(t.replicas, func(p *replica) error { return p.disk.Wipe() })
-	t.trimmed = true
+	t.forEachReplica(t.replicas, func(p *replica) error { return p.disk.Wipe() })
+	t.logsTrimmed = true
 }
 
-// trimLogs continues the group from a backup. From then on no log has the first entries, so that a replica without
-// state needs a snapshot. A log loses them by itself only after 128 MiB.
+// trimLogs restores the group from a backup, so that no Raft log has the first entries and a replica without state
+// needs a snapshot. Normally a log is trimmed only after 128 MiB.
 func (t *trial) trimLogs() {
 	f := &fault{trial: t, victim: t.replicas[0]}
 	b := f.takeBackup()
-	t.excuse(judge.Late, t.envoys()...)
+	t.suspendRule(judge.LateChange, t.envoys()...)
 	t.loseAllVolumes()
-	_, err := t.fleetgate(t.ctx, f.victim, b.restoreArgs(f.victim)...)
-	t.fail(judge.NotHealed, "the restore", err)
+	_, err := t.runFleetgate(t.ctx, f.victim, b.restoreArgs(f.victim)...)
+	t.failOnError(judge.NotHealed, "the restore", err)
 	t.must(f.victim.Start())
 	t.awaitReady(f.victim)
 	t.endFaults()
-	t.excuse(judge.Late, t.envoys()...) // This only prepares a trial. The kind restore judges these changes.
+	// Changes may be late here, since this only prepares a trial. The fault kind "restore" tests their timing.
+	t.suspendRule(judge.LateChange, t.envoys()...)
 	t.awaitReady(t.replicas...)
 	t.endFaults()
-	t.awaitWell()
-	t.judge.ForgetWaits()
+	t.awaitHealthy()
+	t.judge.ResetLongestWait()
 }
 
 func (f *fault) restore() {
 	b, first := f.takeBackup(), f.victim
-	f.change(judge.Settings...)
+	f.changeSettings(judge.Settings...)
 	pause(f.ctx, time.Second)
 	f.loseAllVolumes()
 	args := b.restoreArgs(first)
-	command := &machine.Process{Host: first.Host, Args: append([]string{f.program}, args...), Watched: true,
+	command := &machine.Process{Host: first.Host, Args: append([]string{f.program}, args...), InterceptSyncs: true,
 		Log: filepath.Join(b.dir, "restore.log")}
-	f.atSync(command, first, 1, func() error { command.Stop(syscall.SIGKILL); return nil })
-	_, err := f.fleetgate(f.ctx, first, args...)
-	f.fail(judge.NotHealed, "the second restore", err)
+	f.actDuringFsync(command, first, 1, func() error { command.Stop(syscall.SIGKILL); return nil })
+	_, err := f.runFleetgate(f.ctx, first, args...)
+	f.failOnError(judge.NotHealed, "the second restore", err)
 	for range 2 {
-		f.atSync(first.Process, first, 1+f.random.IntN(4), first.disk.Shutdown)
+		f.actDuringFsync(first.Process, first, 1+f.random.IntN(4), first.disk.Shutdown)
 		f.must(first.disk.Remount())
 	}
 	f.must(first.Start())
 	f.awaitReady(first)
 }
 
-// atSync starts a process, calls act while it waits for its nth fsync on a replica's disk, and kills it.
-func (t *trial) atSync(p *machine.Process, on *replica, n int, act func() error) {
+// actDuringFsync starts a process, calls act while the process is blocked in its nth fsync on a replica's disk, and
+// then kills the process.
+func (t *trial) actDuringFsync(p *machine.Process, on *replica, n int, act func() error) {
 	var calls atomic.Int64
 	acted := make(chan error, 1)
 	p.OnSync(func(path string) syscall.Errno {
@@ -146,6 +149,6 @@ func (t *trial) atSync(p *machine.Process, on *replica, n int, act func() error)
 	defer p.OnSync(nil)
 	defer p.Kill()
 	t.must(p.Start())
-	t.confirm("an fsync", func() error { return expect(len(acted) > 0, "there were %d of %d", calls.Load(), n) })
+	t.confirmEffect("an fsync", func() error { return expect(len(acted) > 0, "there were %d of %d", calls.Load(), n) })
 	t.must(<-acted)
 }

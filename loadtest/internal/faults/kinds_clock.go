@@ -18,59 +18,60 @@ import (
 const year = 365 * 24 * time.Hour
 
 var clockKinds = []*kind{
-	{name: "clock-ahead", about: "a replica's clock jumps 50 minutes ahead, and back", weight: 2, lasting: true,
+	{name: "clock-ahead", description: "a replica's clock jumps 50 minutes ahead, and back", weight: 2, persistent: true,
 		inject: func(f *fault) { f.shiftClock(50 * time.Minute) }},
-	{name: "clock-behind", about: "a replica's clock jumps 50 minutes back, and ahead", weight: 2, lasting: true,
+	{name: "clock-behind", description: "a replica's clock jumps 50 minutes back, and ahead", weight: 2, persistent: true,
 		inject: func(f *fault) { f.shiftClock(-50 * time.Minute) }},
-	{name: "clock-years", about: "a replica's clock jumps past the end of all certificates, and it must reconnect",
-		weight: 2, lasting: true, weakens: true, named: silent + "|VICTIM.*(certificate|clock)",
-		operator: "set the clock", inject: func(f *fault) {
+	{name: "clock-years", description: "a replica's clock jumps past the end of all certificates, and it must reconnect",
+		weight: 2, persistent: true, weakensQuorum: true,
+		findingPattern: unresponsivePattern + "|VICTIM.*(certificate|clock)",
+		manualFix:      "set the clock", inject: func(f *fault) {
 			f.shiftClock(2 * year)
-			f.reset(f.flowsOf(f.victim)...)
+			f.resetConnections(f.flowsOf(f.victim)...)
 		}},
-	{name: "expired-peer", about: "a replica's certificate for its peers expires, and it must reconnect", weight: 2,
-		lasting: true, weakens: true, named: silent + "|VICTIM.*certificate", operator: "renew the file",
-		inject: func(f *fault) { f.expire("peer", "peers", raftPort) }},
-	{name: "expired-xds", about: "a replica's certificate for Envoys expires, and they must reconnect", weight: 2,
-		lasting: true, weakens: true, named: "VICTIM.*certificate", operator: "renew the file",
-		inject: func(f *fault) { f.expire("xds", "proxies", xdsPort) }},
-	{name: "expired-envoy", about: "an Envoy restarts with an expired certificate", target: onEnvoy, weight: 2,
-		excuses: []excuse{restarted}, inject: func(f *fault) {
+	{name: "expired-peer", description: "a replica's certificate for its peers expires, and it must reconnect", weight: 2,
+		persistent: true, weakensQuorum: true, findingPattern: unresponsivePattern + "|VICTIM.*certificate",
+		manualFix: "renew the file", inject: func(f *fault) { f.expireCertificate("peer", "peers", raftPort) }},
+	{name: "expired-xds", description: "a replica's certificate for Envoys expires, and they must reconnect", weight: 2,
+		persistent: true, weakensQuorum: true, findingPattern: "VICTIM.*certificate", manualFix: "renew the file",
+		inject: func(f *fault) { f.expireCertificate("xds", "proxies", xdsPort) }},
+	{name: "expired-envoy", description: "an Envoy restarts with an expired certificate", target: targetEnvoy, weight: 2,
+		exemptions: []exemption{lostInRestart}, inject: func(f *fault) {
 			f.restartEnvoy(f.a, func() {
-				f.must(f.keys.shorten(filepath.Join(f.a.dir, "identity/current/proxy"), "proxies", time.Now()))
+				f.must(f.keys.setCertExpiry(filepath.Join(f.a.dir, "identity/current/proxy"), "proxies", time.Now()))
 			}, nil)
 		}},
 }
 
 func (f *fault) shiftClock(by time.Duration) {
-	f.untilEnd(machine.ShiftClock(f.victim.PID(), by))
-	now, err := f.victim.clock()
+	f.undoAtEnd(machine.ShiftClock(f.victim.PID(), by))
+	now, err := f.victim.readClock()
 	f.must(expect((time.Until(now)-by).Abs() < time.Minute, "the clock of %s shows %s (%v)", f.victim.name, now, err))
 }
 
-// expire gives the victim a certificate that ends within seconds, and resets its connections after that. A replica
-// would not load one that has expired already.
-func (f *fault) expire(name, authority string, port uint16) {
-	f.untilEnd(f.victim.issueCertificates, nil)
+// expireCertificate gives the victim a certificate that expires within seconds, and resets the victim's connections
+// after the expiry. A replica would not load a certificate that has already expired.
+func (f *fault) expireCertificate(name, authority string, port uint16) {
+	f.undoAtEnd(f.victim.issueCertificates, nil)
 	var end time.Time
-	f.confirm("the certificate", func() error {
+	f.confirmEffect("the certificate", func() error {
 		end = time.Now().Add(2 * time.Second).Truncate(time.Second)
-		f.must(f.keys.shorten(filepath.Join(f.victim.dir, name), authority, end))
-		return expect(f.shownUntil(port).Equal(end), "%s does not show it", f.victim.name)
+		f.must(f.keys.setCertExpiry(filepath.Join(f.victim.dir, name), authority, end))
+		return expect(f.servedCertExpiry(port).Equal(end), "%s does not show it", f.victim.name)
 	})
 	pause(f.ctx, time.Until(end)+time.Second)
-	f.reset(f.flowsOf(f.victim)...)
+	f.resetConnections(f.flowsOf(f.victim)...)
 }
 
-// shownUntil returns the end of the certificate that the victim shows at a port, or the zero time.
-func (f *fault) shownUntil(port uint16) (end time.Time) {
-	c, err := f.victim.Host.Dial(f.ctx, "tcp", f.victim.Host.At(port))
+// servedCertExpiry returns the expiry of the certificate that the victim presents on a port, or the zero time.
+func (f *fault) servedCertExpiry(port uint16) (end time.Time) {
+	c, err := f.victim.Host.Dial(f.ctx, "tcp", f.victim.Host.Addr(port))
 	if err != nil {
 		return end
 	}
 	defer func() { _ = c.Close() }()
 	_ = c.SetDeadline(time.Now().Add(f.limits.request))
-	// Nothing is trusted, so the handshake fails, with the certificate in its error.
+	// No CA is trusted, so the handshake fails, and its error contains the certificate.
 	err = tls.Client(c, &tls.Config{ServerName: "localhost", RootCAs: x509.NewCertPool()}).Handshake()
 	if failure, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		end = failure.UnverifiedCertificates[0].NotAfter
@@ -78,8 +79,8 @@ func (f *fault) shownUntil(port uint16) (end time.Time) {
 	return end
 }
 
-// shorten signs the certificate in the file base.crt again, with another end.
-func (k keys) shorten(base, authority string, end time.Time) error {
+// setCertExpiry signs the certificate in the file base.crt again, with a new expiry.
+func (k keyDir) setCertExpiry(base, authority string, end time.Time) error {
 	leaf, err := tls.LoadX509KeyPair(base+".crt", base+".key")
 	if err != nil {
 		return err

@@ -25,170 +25,173 @@ const (
 )
 
 var damageKinds = []*kind{
-	stopped("bit-value", "a bit flips in a record of the store", (*fault).flipValue),
-	{name: "bit-value-running", about: "the same, while the replica runs", weight: 2, weakens: true, loses: true,
-		inject: func(f *fault) {
-			resume, err := machine.Suspend(f.victim.PID()) // so that the pages stay where they are
-			f.untilEnd(resume, err)
+	offlineDamage("bit-value", "a bit flips in a record of the store", (*fault).flipValue),
+	{name: "bit-value-running", description: "the same, while the replica runs", weight: 2, weakensQuorum: true,
+		losesState: true, inject: func(f *fault) {
+			resume, err := machine.Suspend(f.victim.PID()) // Keep the database pages from moving.
+			f.undoAtEnd(resume, err)
 			f.flipValue()
 			f.must(resume())
-			f.after = append(f.after, func() { f.inspect(f.victim) }, f.restartAndInspect)
+			f.afterRecovery = append(f.afterRecovery, func() { f.verifyReplica(f.victim) }, f.restartAndVerify)
 		}},
-	stopped("bit-page-count", "a bit flips in a page's number of entries, which hides a protected route",
-		(*fault).hideVault),
-	{name: "bit-page-count-copied", about: "the same, then that replica leads and another loses its volume",
-		target: onGroup, weight: 1, snapshot: true, inject: (*fault).copyDamage},
-	stopped("bit-bucket-name", "a bit flips in the name of the bucket of records", func(f *fault) {
-		e := f.entries(storeFile, "", "records")[0]
-		f.flip(storeFile, e.KeyAt, len(e.Key))
+	offlineDamage("bit-page-count", "a bit flips in a page's number of entries, which hides a protected route",
+		(*fault).hideProtectedRoute),
+	{name: "bit-page-count-copied", description: "the same, then that replica leads and another loses its volume",
+		target: targetGroup, weight: 1, needsSnapshot: true, inject: (*fault).replicateDamage},
+	offlineDamage("bit-bucket-name", "a bit flips in the name of the bucket of records", func(f *fault) {
+		e := f.bucketEntries(storeFile, "", "records")[0]
+		f.flipBit(storeFile, e.KeyOffset, len(e.Key))
 	}),
-	stopped("bit-format", "a bit flips in the store's format level", func(f *fault) { f.flipMeta("format") }),
-	stopped("bit-members", "a bit flips in the store's list of members", func(f *fault) { f.flipMeta("config") }),
-	stopped("bit-applied-entry", "a bit flips in an old entry of the log", (*fault).flipOldEntry),
-	stopped("bit-last-entry", "a bit flips in the last entry of the log", func(f *fault) {
-		file, frames := f.frames()
-		f.flip(file, frames[len(frames)-1].PayloadAt, frames[len(frames)-1].Size)
+	offlineDamage("bit-format", "a bit flips in the store's format level", func(f *fault) { f.flipMeta("format") }),
+	offlineDamage("bit-members", "a bit flips in the store's list of members", func(f *fault) { f.flipMeta("config") }),
+	offlineDamage("bit-applied-entry", "a bit flips in an old entry of the log", (*fault).flipOldEntry),
+	offlineDamage("bit-last-entry", "a bit flips in the last entry of the log", func(f *fault) {
+		file, frames := f.newestLogFrames()
+		f.flipBit(file, frames[len(frames)-1].PayloadOffset, frames[len(frames)-1].Size)
 	}),
-	stopped("bit-frame-header", "a bit flips in the header of an entry", func(f *fault) {
-		file, frames := f.frames()
-		f.flip(file, frames[f.random.IntN(len(frames))].HeaderAt, 8)
+	offlineDamage("bit-frame-header", "a bit flips in the header of an entry", func(f *fault) {
+		file, frames := f.newestLogFrames()
+		f.flipBit(file, frames[f.random.IntN(len(frames))].HeaderOffset, 8)
 	}),
-	stopped("bit-log-index", "a bit flips in a page header of `wal-meta.db`", func(f *fault) {
-		f.flip(logIndexFile, f.entries(logIndexFile, "", "")[0].PageAt, 12)
+	offlineDamage("bit-log-index", "a bit flips in a page header of `wal-meta.db`", func(f *fault) {
+		f.flipBit(logIndexFile, f.bucketEntries(logIndexFile, "", "")[0].PageOffset, 12)
 	}),
-	stopped("truncated-log-index", "`wal-meta.db` is truncated", func(f *fault) {
-		f.must(damage.Truncate(f.victim.file(logIndexFile), 2*os.Getpagesize()))
+	offlineDamage("truncated-log-index", "`wal-meta.db` is truncated", func(f *fault) {
+		f.must(damage.Truncate(f.victim.dataPath(logIndexFile), 2*os.Getpagesize()))
 	}),
-	stopped("truncated-store", "the store is truncated", func(f *fault) {
-		f.must(damage.Truncate(f.victim.file(storeFile), f.vaults()[0].PageAt))
+	offlineDamage("truncated-store", "the store is truncated", func(f *fault) {
+		f.must(damage.Truncate(f.victim.dataPath(storeFile), f.protectedRoutes()[0].PageOffset))
 	}),
-	stopped("truncated-log", "the log is truncated", func(f *fault) {
-		file, frames := f.frames()
-		f.must(damage.Truncate(f.victim.file(file), frames[f.random.IntN(len(frames))].PayloadAt))
+	offlineDamage("truncated-log", "the log is truncated", func(f *fault) {
+		file, frames := f.newestLogFrames()
+		f.must(damage.Truncate(f.victim.dataPath(file), frames[f.random.IntN(len(frames))].PayloadOffset))
 	}),
-	stopped("empty-file", "the store, `group.json`, `boots.json` or `incarnation` has 0 bytes", func(f *fault) {
+	offlineDamage("empty-file", "the store, `group.json`, `boots.json` or `incarnation` has 0 bytes", func(f *fault) {
 		files := []string{storeFile, "raft/group.json", "raft/boots.json", "raft/incarnation"}
-		f.must(damage.Truncate(f.victim.file(files[f.random.IntN(len(files))]), 0))
-	}).afterSnapshot(),
-	{name: "bit-snapshot", about: "a bit flips in a snapshot that a replica has received", weight: 2, weakens: true,
-		loses: true, snapshot: true, inject: func(f *fault) {
+		f.must(damage.Truncate(f.victim.dataPath(files[f.random.IntN(len(files))]), 0))
+	}).withTrimmedLogs(),
+	{name: "bit-snapshot", description: "a bit flips in a snapshot that a replica has received", weight: 2,
+		weakensQuorum: true, losesState: true, needsSnapshot: true, inject: func(f *fault) {
 			at, mask := f.random.Float64(), byte(1)<<f.random.IntN(8)
 			f.duringSnapshot(f.wipeVictim, func() error {
-				file := f.victim.file(filepath.Join("raft", snapshotFile))
+				file := f.victim.dataPath(filepath.Join("raft", snapshotFile))
 				info, err := os.Stat(file)
 				if err != nil {
 					return err
 				}
-				return damage.Flip(file, int(at*float64(info.Size())), mask)
+				return damage.FlipBits(file, int(at*float64(info.Size())), mask)
 			})
 		}},
-	{name: "bit-history-two", about: "a bit flips in the history of two running replicas, while the third is behind",
-		target: onGroup, weight: 1, excuses: []excuse{noMajority}, inject: (*fault).damageTwoHistories},
-	{name: "bit-log-two", about: "a bit flips in an old entry of the log of two replicas", target: onGroup, weight: 1,
-		excuses: []excuse{noMajority}, operator: "`fleetgate recover`, if `status` says so",
+	{name: "bit-history-two",
+		description: "a bit flips in the history of two running replicas, while the third is behind",
+		target:      targetGroup, weight: 1, exemptions: []exemption{lateWithoutQuorum},
+		inject: (*fault).damageTwoHistories},
+	{name: "bit-log-two", description: "a bit flips in an old entry of the log of two replicas", target: targetGroup,
+		weight: 1, exemptions: []exemption{lateWithoutQuorum}, manualFix: "`fleetgate recover`, if `status` says so",
 		inject: (*fault).damageTwoLogs},
 }
 
-// stopped returns a kind that changes the files of a replica while it is stopped.
-func stopped(name, about string, change func(*fault)) *kind {
-	return &kind{name: name, about: about, weight: 2, weakens: true, loses: true, inject: func(f *fault) {
-		f.victim.Kill()
-		change(f)
-		f.must(f.victim.Start())
-		f.after = append(f.after, func() { f.inspect(f.victim) })
-	}}
+// offlineDamage returns a kind of fault that changes the files of a replica while it is stopped.
+func offlineDamage(name, about string, change func(*fault)) *kind {
+	return &kind{name: name, description: about, weight: 2, weakensQuorum: true, losesState: true,
+		inject: func(f *fault) {
+			f.victim.Kill()
+			change(f)
+			f.must(f.victim.Start())
+			f.afterRecovery = append(f.afterRecovery, func() { f.verifyReplica(f.victim) })
+		}}
 }
 
-// afterSnapshot lets a kind meet logs that lack their first entries, and so cannot rebuild a store.
-func (k *kind) afterSnapshot() *kind {
-	k.snapshot = true
+// withTrimmedLogs makes a kind run against logs that lack their first entries, and so cannot rebuild a store.
+func (k *kind) withTrimmedLogs() *kind {
+	k.needsSnapshot = true
 	return k
 }
 
-func (f *fault) restartAndInspect() {
+func (f *fault) restartAndVerify() {
 	f.victim.Kill()
 	f.must(f.victim.Start())
 	f.awaitReady(f.victim)
-	f.inspect(f.victim)
+	f.verifyReplica(f.victim)
 }
 
-// flip flips one bit in a range of a file.
-func (f *fault) flip(file string, at, size int) {
-	f.must(damage.Flip(f.victim.file(file), at+f.random.IntN(size), 1<<f.random.IntN(8)))
+// flipBit flips one random bit in a byte range of one of the victim's files.
+func (f *fault) flipBit(file string, at, size int) {
+	f.must(damage.FlipBits(f.victim.dataPath(file), at+f.random.IntN(size), 1<<f.random.IntN(8)))
 }
 
-// entries returns the entries of a bucket whose keys contain a text, of which there must be some.
-func (f *fault) entries(file, bucket, text string) []damage.Entry {
-	all, err := damage.Entries(f.victim.file(file))
+// bucketEntries returns the entries of a bucket whose keys contain a text. It fails the trial if there are none.
+func (f *fault) bucketEntries(file, bucket, text string) []damage.Entry {
+	all, err := damage.Entries(f.victim.dataPath(file))
 	f.must(err)
 	all = slices.DeleteFunc(all, func(e damage.Entry) bool { return e.Bucket != bucket || !strings.Contains(e.Key, text) })
 	f.must(expect(len(all) > 0, "%s has no key %q in the bucket %q", file, text, bucket))
 	return all
 }
 
-// vaults returns the records of the protected routes, in a random order.
-func (f *fault) vaults() []damage.Entry {
-	all := f.entries(storeFile, "records", "HTTPRoute/vault")
+// protectedRoutes returns the records of the protected routes, in a random order.
+func (f *fault) protectedRoutes() []damage.Entry {
+	all := f.bucketEntries(storeFile, "records", "HTTPRoute/vault")
 	f.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all
 }
 
 func (f *fault) flipValue() {
-	e := f.vaults()[0]
-	f.flip(storeFile, e.ValueAt, e.ValueSize)
+	e := f.protectedRoutes()[0]
+	f.flipBit(storeFile, e.ValueOffset, e.ValueSize)
 }
 
 func (f *fault) flipMeta(key string) {
-	e := f.entries(storeFile, "meta", key)[0]
-	f.flip(storeFile, e.ValueAt, e.ValueSize)
+	e := f.bucketEntries(storeFile, "meta", key)[0]
+	f.flipBit(storeFile, e.ValueOffset, e.ValueSize)
 }
 
-// hideVault clears the highest bit of the count of a page with a protected route. It prefers a page on which that hides
-// the route itself, and not only what follows it.
-func (f *fault) hideVault() {
+// hideProtectedRoute clears the highest set bit in the entry count of a page that holds a protected route. It prefers a
+// page on which this hides the route itself, and not only later entries.
+func (f *fault) hideProtectedRoute() {
 	highest := func(e damage.Entry) int { return 1 << (bits.Len(uint(e.Count)) - 1) }
-	all := f.vaults()
+	all := f.protectedRoutes()
 	e := all[max(0, slices.IndexFunc(all, func(e damage.Entry) bool { return e.Count-highest(e) <= e.Index }))]
-	f.must(damage.Flip(f.victim.file(storeFile), e.PageAt+damage.CountOffset, byte(highest(e))))
+	f.must(damage.FlipBits(f.victim.dataPath(storeFile), e.PageOffset+damage.CountOffset, byte(highest(e))))
 }
 
-func (f *fault) copyDamage() {
+func (f *fault) replicateDamage() {
 	f.victim.Kill()
-	f.hideVault()
+	f.hideProtectedRoute()
 	f.must(f.victim.Start())
-	f.awaitWell()
-	f.await("a leader", func() error { return f.lead(f.ctx, f.victim) })
-	other := &fault{trial: f.trial, victim: f.others()[0]}
+	f.awaitHealthy()
+	f.await("a leader", func() error { return f.makeLeader(f.ctx, f.victim) })
+	other := &fault{trial: f.trial, victim: f.nonVictims()[0]}
 	other.duringSnapshot(other.wipeVictim, func() error { return nil })
 }
 
 func (f *fault) flipOldEntry() {
-	file, frames := f.frames()
+	file, frames := f.newestLogFrames()
 	e := frames[f.random.IntN((len(frames)+1)/2)]
-	f.flip(file, e.PayloadAt, e.Size)
+	f.flipBit(file, e.PayloadOffset, e.Size)
 }
 
 func (f *fault) damageTwoHistories() {
-	damaged, sound := []*replica{f.victim, f.others()[0]}, f.others()[1]
-	f.stop(sound, syscall.SIGTERM)
-	f.change(judge.Route)
-	mark := f.judge.Mark()
-	f.await("changes", func() error { return expect(f.judge.Has(f.a.name, mark), "Envoy a lacks some") })
+	damaged, sound := []*replica{f.victim, f.nonVictims()[0]}, f.nonVictims()[1]
+	f.stopReplica(sound, syscall.SIGTERM)
+	f.changeSettings(judge.Route)
+	mark := f.judge.NewestVersions()
+	f.await("changes", func() error { return expect(f.judge.HasVersions(f.a.name, mark), "Envoy a lacks some") })
 	exits := map[*replica]int{}
 	for _, p := range damaged {
 		exits[p] = p.Exits()
-		resume, err := machine.Suspend(p.PID()) // so that the pages stay where they are
-		f.untilEnd(resume, err)
+		resume, err := machine.Suspend(p.PID()) // Keep the database pages from moving.
+		f.undoAtEnd(resume, err)
 		one := &fault{trial: f.trial, victim: p}
-		e := slices.MaxFunc(one.entries(storeFile, "history", ""), func(a, b damage.Entry) int {
+		e := slices.MaxFunc(one.bucketEntries(storeFile, "history", ""), func(a, b damage.Entry) int {
 			return a.ValueSize - b.ValueSize
 		})
-		one.flip(storeFile, e.ValueAt, e.ValueSize)
+		one.flipBit(storeFile, e.ValueOffset, e.ValueSize)
 		f.must(resume())
 	}
 	for _, p := range damaged {
 		f.await("the audit", func() error {
-			marks, _ := filepath.Glob(p.file("raft/damaged*")) // the pattern is valid
+			marks, _ := filepath.Glob(p.dataPath("raft/damaged*")) // the pattern is valid
 			return expect(len(marks) > 0 || p.Exits() > exits[p], "%s has not found its damage", p.name)
 		})
 	}
@@ -197,32 +200,34 @@ func (f *fault) damageTwoHistories() {
 }
 
 func (f *fault) damageTwoLogs() {
-	damaged := []*replica{f.victim, f.others()[0]}
-	f.each(damaged, func(p *replica) error { p.Kill(); return nil })
+	damaged := []*replica{f.victim, f.nonVictims()[0]}
+	f.forEachReplica(damaged, func(p *replica) error { p.Kill(); return nil })
 	for _, p := range damaged {
 		(&fault{trial: f.trial, victim: p}).flipOldEntry()
 	}
-	f.each(damaged, (*replica).Start)
-	f.awaitRepair(f.others()[1], damaged)
+	f.forEachReplica(damaged, (*replica).Start)
+	f.awaitRepair(f.nonVictims()[1], damaged)
 }
 
 var (
-	recoveryAdvice = regexp.MustCompile("`fleetgate recover` with the settings of (replica-[0-9])")
-	conditional    = regexp.MustCompile("lost for good|if possible")
+	recoveryAdvice    = regexp.MustCompile("`fleetgate recover` with the settings of (replica-[0-9])")
+	conditionalAdvice = regexp.MustCompile("lost for good|if possible")
 )
 
-// awaitRepair waits until the group has healed, or status names the replica on which to recover it, and does that.
+// awaitRepair waits until the group has healed, or until fleetgate status advises a recovery on a specific replica. In
+// the second case, it runs that recovery.
 func (f *fault) awaitRepair(sound *replica, damaged []*replica) {
 	var named string
 	f.await("a repair, or the advice to recover", func() error {
-		if allReady(f.ctx, f.replicas) == nil && f.sameState(f.ctx) == nil {
+		if checkAllReady(f.ctx, f.replicas) == nil && f.checkSameState(f.ctx) == nil {
 			return nil
 		}
-		findings, err := f.status(f.ctx, sound)
+		findings, err := f.statusFindings(f.ctx, sound)
 		for _, finding := range findings {
-			// While a replica is still starting, the advice holds only if its disk is lost for good.
-			if m := recoveryAdvice.FindStringSubmatch(finding); m != nil && !conditional.MatchString(finding) {
-				f.must(expect(f.kind.operator != "", "status advises a recovery: %s", finding))
+			// Ignore conditional advice, which appears while a replica is still starting and applies only if its disk
+			// is lost.
+			if m := recoveryAdvice.FindStringSubmatch(finding); m != nil && !conditionalAdvice.MatchString(finding) {
+				f.must(expect(f.kind.manualFix != "", "status advises a recovery: %s", finding))
 				f.finding, named = finding, m[1]
 				return nil
 			}
@@ -231,19 +236,19 @@ func (f *fault) awaitRepair(sound *replica, damaged []*replica) {
 	})
 	for _, p := range f.replicas {
 		if p.name == named {
-			_, err := f.fleetgate(f.ctx, p, "recover", "--config", p.config(), "--yes")
-			f.fail(judge.NotHealed, "recover", err)
+			_, err := f.runFleetgate(f.ctx, p, "recover", "--config", p.configPath(), "--yes")
+			f.failOnError(judge.NotHealed, "recover", err)
 		}
 	}
 	f.awaitReady(f.replicas...)
 	for _, p := range damaged {
-		f.after = append(f.after, func() { f.inspect(p) })
+		f.afterRecovery = append(f.afterRecovery, func() { f.verifyReplica(p) })
 	}
 }
 
-// frames returns the newest file of the log that has entries, and these.
-func (f *fault) frames() (string, []damage.Frame) {
-	files, _ := filepath.Glob(f.victim.file("raft/raft/*.wal")) // the pattern is valid
+// newestLogFrames returns the newest log file that has entries, and the frames in that file.
+func (f *fault) newestLogFrames() (string, []damage.Frame) {
+	files, _ := filepath.Glob(f.victim.dataPath("raft/raft/*.wal")) // the pattern is valid
 	for _, file := range slices.Backward(files) {
 		frames, err := damage.Frames(file)
 		f.must(err)
@@ -255,8 +260,8 @@ func (f *fault) frames() (string, []damage.Frame) {
 	return "", nil
 }
 
-// duringSnapshot calls cause, which must make the victim need a snapshot. It calls act while the victim waits for the
-// fsync of the first snapshot that it has received.
+// duringSnapshot calls cause, which must make the victim need a snapshot. It then calls act while the victim is blocked
+// in the fsync of the first snapshot that it receives.
 func (f *fault) duringSnapshot(cause func(), act func() error) {
 	first, acted := make(chan struct{}, 1), make(chan error, 1)
 	first <- struct{}{}
@@ -272,7 +277,7 @@ func (f *fault) duringSnapshot(cause func(), act func() error) {
 	})
 	defer f.victim.OnSync(nil)
 	cause()
-	f.confirm("a snapshot", func() error { return expect(len(acted) > 0, "%s has received none", f.victim.name) })
+	f.confirmEffect("a snapshot", func() error { return expect(len(acted) > 0, "%s has received none", f.victim.name) })
 	f.must(<-acted)
-	f.after = append(f.after, func() { f.inspect(f.victim) })
+	f.afterRecovery = append(f.afterRecovery, func() { f.verifyReplica(f.victim) })
 }

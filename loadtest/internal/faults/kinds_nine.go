@@ -2,23 +2,24 @@
 
 package faults
 
-// A group of nine has three voters, which come first.
-const nine, votersOfNine = 9, 3
+// A large group has nine replicas, of which the first three are voters.
+const largeGroupSize, largeGroupVoters = 9, 3
 
-func nineKinds() []*kind {
+func largeGroupKinds() []*kind {
 	return []*kind{
-		inNine("voter", anyVoter, killed), inNine("voter", anyVoter, partition),
-		inNine("nonvoter", nonVoter, killed), inNine("nonvoter", nonVoter, partition),
-		inNine("nonvoter", nonVoter, wiped),
-		inNine("owner", anOwner, apiCut), inNine("leader", theLeader, apiBlip),
+		largeGroupKind("voter", roleVoter, replicaKilled), largeGroupKind("voter", roleVoter, partition),
+		largeGroupKind("nonvoter", roleNonVoter, replicaKilled), largeGroupKind("nonvoter", roleNonVoter, partition),
+		largeGroupKind("nonvoter", roleNonVoter, volumeWiped),
+		largeGroupKind("owner", roleOwner, apiCut), largeGroupKind("leader", roleLeader, apiBlip),
 	}
 }
 
-// inNine returns a kind that injects a fault into a group of nine.
-func inNine(name string, victim role, base *kind) *kind {
+// largeGroupKind returns a variant of base that injects the fault into a group of nine replicas.
+func largeGroupKind(name string, victim victimRole, base *kind) *kind {
 	k := *base
-	k.name, k.about = "nine-"+name+"-"+base.name, "in a group of nine, "+base.about
-	k.about += map[role]string{anyVoter: "; it votes", nonVoter: "; it has no vote", anOwner: "; it is the owner"}[victim]
-	k.target, k.weight, k.replicas, k.victim = onGroup, 1, nine, victim
+	k.name, k.description = "nine-"+name+"-"+base.name, "in a group of nine, "+base.description
+	k.description += map[victimRole]string{roleVoter: "; it votes", roleNonVoter: "; it has no vote",
+		roleOwner: "; it is the owner"}[victim]
+	k.target, k.weight, k.replicas, k.victim = targetGroup, 1, largeGroupSize, victim
 	return &k
 }

@@ -16,29 +16,32 @@ import (
 func operationKinds() []*kind {
 	const rotation = "a rotation of the seal key"
 	return []*kind{
-		during("rotation", rotation, (*fault).beginRotation, powerCut),
-		during("rotation", rotation, (*fault).beginRotation, partition),
-		{name: "backup-killed", about: "a replica is killed while it sends a backup", target: onGroup, weight: 1,
-			operator: "take the backup again; the earlier one is kept", inject: (*fault).interruptBackup},
-		{name: "restore", about: "all volumes are lost; `restore` is killed, and the power fails during the first start",
-			target: onGroup, weight: 1, excuses: []excuse{noMajority}, operator: "`fleetgate restore`, again if it was killed",
-			inject: (*fault).restore},
+		kindDuring("rotation", rotation, (*fault).beginRotation, powerCut),
+		kindDuring("rotation", rotation, (*fault).beginRotation, partition),
+		{name: "backup-killed", description: "a replica is killed while it sends a backup", target: targetGroup, weight: 1,
+			manualFix: "take the backup again; the earlier one is kept", inject: (*fault).interruptBackup},
+		{name: "restore",
+			description: "all volumes are lost; `restore` is killed, and the power fails during the first start",
+			target:      targetGroup, weight: 1, exemptions: []exemption{lateWithoutQuorum},
+			manualFix: "`fleetgate restore`, again if it was killed", inject: (*fault).restore},
 	}
 }
 
-// during returns a kind that injects a fault in the middle of an operation, which is finished afterwards.
-func during(name, operation string, begin func(*fault) (finish func()), base *kind) *kind {
+// kindDuring returns a variant of base that injects the fault in the middle of an operation. The operation is finished
+// after the group has recovered.
+func kindDuring(name, operation string, begin func(*fault) (finish func()), base *kind) *kind {
 	k := *base
-	k.name, k.about = name+"-"+base.name, "during "+operation+", "+base.about
-	k.target, k.weight = onGroup, 1
+	k.name, k.description = name+"-"+base.name, "during "+operation+", "+base.description
+	k.target, k.weight = targetGroup, 1
 	k.inject = func(f *fault) {
-		f.after = append(f.after, begin(f))
+		f.afterRecovery = append(f.afterRecovery, begin(f))
 		base.inject(f)
 	}
 	return &k
 }
 
-// beginRotation follows the manual for keys in files, until the leader is about to reseal the store.
+// beginRotation starts to rotate the seal key, as the manual describes for keys in files. It returns when the leader is
+// about to re-encrypt the store.
 func (f *fault) beginRotation() (finish func()) {
 	old, err := os.ReadFile(f.keys.sealFile())
 	f.must(err)
@@ -57,12 +60,12 @@ func (f *fault) beginRotation() (finish func()) {
 	}
 }
 
-func (t *trial) awaitSealKey(shows func(api.Key) bool) {
+func (t *trial) awaitSealKey(matches func(api.Key) bool) {
 	t.await("the rotation", func() error {
 		var all []api.Key
-		err := t.others()[0].call(t.ctx, "/v1/keys", nil, &all)
+		err := t.nonVictims()[0].callAdmin(t.ctx, "/v1/keys", nil, &all)
 		return expect(slices.ContainsFunc(all, func(k api.Key) bool {
-			return k.Name == "seal" && shows(k) && len(k.WaitsFor) == 0
+			return k.Name == "seal" && matches(k) && len(k.WaitsFor) == 0
 		}), "the keys are %+v (%v)", all, err)
 	})
 }

@@ -14,47 +14,49 @@ import (
 func upgradeKinds() (all []*kind) {
 	const upgrade = "an upgrade from the previous release"
 	oneOrTwo := func(f *fault) func() { return f.beginUpgrade(1 + f.random.IntN(2)) }
-	for _, k := range []*kind{killed, powerCut, wiped} {
-		all = append(all, during("upgrade", upgrade, oneOrTwo, k))
+	for _, k := range []*kind{replicaKilled, powerCut, volumeWiped} {
+		all = append(all, kindDuring("upgrade", upgrade, oneOrTwo, k))
 	}
-	cut := during("upgrade", upgrade, func(f *fault) func() {
+	cut := kindDuring("upgrade", upgrade, func(f *fault) func() {
 		finish := f.beginUpgrade(1)
-		f.giveTenant()
+		f.moveTenantToVictim()
 		return finish
 	}, apiCut)
-	cut.ofCluster = false // the upgrade itself moves shards
-	halted := &kind{name: "upgrade-halted", about: upgrade + " halts after one replica", target: onGroup, weight: 1,
-		follower: true, inject: (*fault).haltUpgrade}
-	all = append(all, cut, halted, inNine("nonvoter", nonVoter, halted))
+	cut.clusterOnly = false // the upgrade itself moves shards
+	halted := &kind{name: "upgrade-halted", description: upgrade + " halts after one replica", target: targetGroup,
+		weight: 1, followerOnly: true, inject: (*fault).haltUpgrade}
+	all = append(all, cut, halted, largeGroupKind("nonvoter", roleNonVoter, halted))
 	for _, k := range all {
-		k.previous = true
+		k.needsPrevious = true
 	}
 	return all
 }
 
-// beginUpgrade upgrades some replicas to the new release, starting with the victim.
-func (f *fault) beginUpgrade(first int) (finish func()) {
+// beginUpgrade upgrades count replicas to the new release, starting with the victim. Calling finish completes the
+// upgrade.
+func (f *fault) beginUpgrade(count int) (finish func()) {
 	f.program = f.programs.fleetgate
-	others := f.others()
-	slices.Reverse(others) // as a StatefulSet does, so that the voters come last
+	others := f.nonVictims()
+	slices.Reverse(others) // Upgrade in reverse order, as a StatefulSet does, so that the voters come last.
 	order := slices.Concat([]*replica{f.victim}, others, []*replica{f.edge})
-	f.upgrade(order[:first]...)
-	if f.leads {
-		f.await("a leader", func() error { return f.lead(f.ctx, f.victim) })
+	f.upgrade(order[:count]...)
+	if f.victimLeads {
+		f.await("a leader", func() error { return f.makeLeader(f.ctx, f.victim) })
 	}
 	return func() {
-		f.upgrade(order[first:]...)
+		f.upgrade(order[count:]...)
 		for _, e := range f.envoys() {
 			f.replaceEnvoy(e)
 		}
-		_, err := f.fleetgate(f.ctx, f.victim, "upgrade", "finish", "--server", adminAddress, "--yes", "--timeout", "50s")
-		f.fail(judge.NotHealed, "the upgrade", err)
+		_, err := f.runFleetgate(f.ctx, f.victim, "upgrade", "finish", "--server", adminAddress, "--yes", "--timeout",
+			"50s")
+		f.failOnError(judge.NotHealed, "the upgrade", err)
 	}
 }
 
 func (t *trial) upgrade(replicas ...*replica) {
 	for _, p := range replicas {
-		t.stop(p, syscall.SIGTERM)
+		t.stopReplica(p, syscall.SIGTERM)
 		t.must(expect(p.Args[0] == t.programs.previous, "%s did not run the previous release", p.name))
 		p.Args[0] = t.program
 		t.must(p.Start())
@@ -62,18 +64,20 @@ func (t *trial) upgrade(replicas ...*replica) {
 	}
 }
 
-// haltUpgrade leaves two releases in the group for two steps of balancing. The new one must not collect all shards.
+// haltUpgrade leaves the group on two releases for two steps of shard balancing. The upgraded replica must not end up
+// with all shards.
 func (f *fault) haltUpgrade() {
-	f.after = append(f.after, f.beginUpgrade(1))
-	for end := time.Now().Add(2 * calmFor); time.Now().Before(end) && pause(f.ctx, time.Second); {
+	f.afterRecovery = append(f.afterRecovery, f.beginUpgrade(1))
+	for end := time.Now().Add(2 * settleTime); time.Now().Before(end) && pause(f.ctx, time.Second); {
 		v := f.awaitView(f.victim)
-		elsewhere := slices.ContainsFunc(v.Shards, func(s api.Shard) bool { return s.Owner != idOf(v, f.victim) })
-		f.fail(judge.NeedlessMove, f.victim.name, expect(elsewhere, "it has all %d shards", len(v.Shards)))
+		elsewhere := slices.ContainsFunc(v.Shards, func(s api.Shard) bool { return s.Owner != replicaID(v, f.victim) })
+		f.failOnError(judge.NeedlessMove, f.victim.name, expect(elsewhere, "it has all %d shards", len(v.Shards)))
 	}
 }
 
-// giveTenant makes the victim the owner of a tenant, and leaves the leader free to move that shard again.
-func (f *fault) giveTenant() {
+// moveTenantToVictim makes the victim the owner of a tenant's shard. It then unpins the shard, so that the leader may
+// move it again.
+func (f *fault) moveTenantToVictim() {
 	v := f.awaitView(f.victim)
 	if len(f.tenantsOf(v, f.victim)) > 0 {
 		return
@@ -81,12 +85,12 @@ func (f *fault) giveTenant() {
 	shard := f.tenantShards(v)[0].ID
 	place := func(replica string) {
 		f.await("the placement", func() error {
-			return f.victim.call(f.ctx, "/v1/shards/place", api.PlaceRequest{Shard: shard, Replica: replica}, nil)
+			return f.victim.callAdmin(f.ctx, "/v1/shards/place", api.PlaceRequest{Shard: shard, Replica: replica}, nil)
 		})
 	}
-	place(idOf(v, f.victim))
+	place(replicaID(v, f.victim))
 	f.await("the shard", func() error {
-		return expect(slices.Contains(f.owners(), f.victim), "%s has no tenant", f.victim.name)
+		return expect(slices.Contains(f.tenantOwners(), f.victim), "%s has no tenant", f.victim.name)
 	})
 	place("")
 }

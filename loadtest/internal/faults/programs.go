@@ -18,33 +18,35 @@ import (
 // previousRelease is the commit from which upgrades begin.
 const previousRelease = "d03a56da"
 
-// programs has the absolute paths of what a site runs.
-type programs struct {
+// programPaths holds the absolute paths of the programs and CRDs that a testbed uses.
+type programPaths struct {
 	fleetgate, previous, envoy string
-	version                    string // of fleetgate
-	kubernetes                 string // the directory of etcd and kube-apiserver
+	version                    string // the version of the fleetgate binary
+	kubernetesDir              string // the directory of etcd and kube-apiserver
 	crds                       []string
 }
 
-// first returns the fleetgate with which a rig starts for a trial.
-func (p programs) first(trial plan) string {
-	if trial.kinds[0].previous {
+// initialBinary returns the fleetgate binary that a rig must start with for a trial.
+func (p programPaths) initialBinary(trial trialPlan) string {
+	if trial.kinds[0].needsPrevious {
 		return p.previous
 	}
 	return p.fleetgate
 }
 
-func findPrograms(ctx context.Context, fleetgate, previous string, plans []plan) (p programs, err error) {
+func findPrograms(ctx context.Context, fleetgate, previous string, plans []trialPlan) (p programPaths, err error) {
 	root, err := build.Root(ctx)
 	if err != nil {
 		return p, err
 	}
 	p.crds, _ = filepath.Glob(filepath.Join(root, "deploy", "crds", "*.yaml")) // the pattern is valid
-	own, _ := os.Executable()                                                  // without it, PATH is left
-	if p.fleetgate, err = find(fleetgate, filepath.Join(filepath.Dir(own), "fleetgate"), "fleetgate"); err != nil {
+	// On error, findProgram falls back to PATH.
+	own, _ := os.Executable()
+	if p.fleetgate, err = findProgram(fleetgate, filepath.Join(filepath.Dir(own), "fleetgate"), "fleetgate"); err != nil {
 		return p, err
 	}
-	if p.envoy, err = find(os.Getenv("FLEETGATE_ENVOY"), filepath.Join(root, ".cache/envoy/envoy"), "envoy"); err != nil {
+	p.envoy, err = findProgram(os.Getenv("FLEETGATE_ENVOY"), filepath.Join(root, ".cache/envoy/envoy"), "envoy")
+	if err != nil {
 		return p, err
 	}
 	version, err := exec.CommandContext(ctx, p.fleetgate, "version").Output()
@@ -53,18 +55,19 @@ func findPrograms(ctx context.Context, fleetgate, previous string, plans []plan)
 	}
 	p.version, _, _ = strings.Cut(string(version), "\n")
 	if previous != "" {
-		p.previous, err = find(previous)
-	} else if slices.ContainsFunc(plans, func(p plan) bool { return p.kinds[0].previous }) {
+		p.previous, err = findProgram(previous)
+	} else if slices.ContainsFunc(plans, func(p trialPlan) bool { return p.kinds[0].needsPrevious }) {
 		p.previous, err = build.EarlierProgram(ctx, previousRelease, os.Stderr)
 	}
 	if err == nil {
-		p.kubernetes, err = build.Kubernetes(ctx, os.Stderr)
+		p.kubernetesDir, err = build.Kubernetes(ctx, os.Stderr)
 	}
 	return p, err
 }
 
-// find returns the absolute path of the program that was chosen, or else of the first of the usual ones that exists.
-func find(chosen string, usual ...string) (path string, err error) {
+// findProgram returns the absolute path of the chosen program. If chosen is empty, it returns the first path in usual
+// that exists.
+func findProgram(chosen string, usual ...string) (path string, err error) {
 	for _, name := range append(usual, chosen) {
 		if path, err = exec.LookPath(cmp.Or(chosen, name)); err == nil {
 			return filepath.Abs(path)

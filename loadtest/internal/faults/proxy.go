@@ -16,26 +16,27 @@ import (
 	"sync"
 )
 
-// apiProxy stands between the replicas of a rig and the API servers of a member cluster. It sees each request of any
-// release, so it counts the full lists, and it can delay or refuse requests. The study's own writes do not pass it.
+// apiProxy is a reverse proxy between a rig's replicas and the API servers of a member cluster. It counts full list
+// requests, which works for every Fleetgate release, and it can delay or refuse requests. The study's own writes bypass
+// the proxy.
 type apiProxy struct {
-	cluster  *cluster
-	port     uint16
-	server   *http.Server
-	upstream *http.Transport
-	listed   func(*http.Request) // called for each full list
+	cluster    *cluster
+	port       uint16
+	server     *http.Server
+	upstream   *http.Transport
+	onFullList func(*http.Request) // called for each full list
 
-	mu      sync.Mutex
-	pinned  map[netip.Addr]string // the API server for a client; "" = the first
-	conns   map[net.Conn]string   // the API server of each connection
-	running map[*http.Request]context.CancelFunc
-	hook    requestHook
+	mu             sync.Mutex
+	serverByClient map[netip.Addr]string // the API server for each client; "" means the first server
+	conns          map[net.Conn]string   // the API server of each connection
+	inFlight       map[*http.Request]context.CancelFunc
+	hook           requestHook
 }
 
-// requestHook is called before a request is passed on, and reports whether it has answered the request itself.
+// requestHook is called before a request is forwarded. It reports whether it has answered the request itself.
 type requestHook func(http.ResponseWriter, *http.Request) (answered bool)
 
-// serverKey is the key of a connection's API server in the context of its requests.
+// serverKey is the context key for the address of the API server that a request is forwarded to.
 type serverKey struct{}
 
 func newAPIProxy(c *cluster, listed func(*http.Request)) (*apiProxy, error) {
@@ -48,30 +49,33 @@ func newAPIProxy(c *cluster, listed func(*http.Request)) (*apiProxy, error) {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(c.authority)
-	p := &apiProxy{cluster: c, port: port, listed: listed, pinned: map[netip.Addr]string{}, conns: map[net.Conn]string{},
-		running: map[*http.Request]context.CancelFunc{}, upstream: &http.Transport{DialContext: c.host.Dial,
+	roots.AppendCertsFromPEM(c.caPEM)
+	p := &apiProxy{cluster: c, port: port, onFullList: listed, serverByClient: map[netip.Addr]string{},
+		conns:    map[net.Conn]string{},
+		inFlight: map[*http.Request]context.CancelFunc{}, upstream: &http.Transport{DialContext: c.host.Dial,
 			TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true, DisableCompression: true}}
-	p.server = &http.Server{Handler: p, ConnContext: p.accept, ConnState: p.forget, ErrorLog: log.New(io.Discard, "", 0),
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}}}
+	p.server = &http.Server{Handler: p, ConnContext: p.assignServer, ConnState: p.forgetClosedConn,
+		ErrorLog: log.New(io.Discard, "", 0), TLSConfig: &tls.Config{Certificates: []tls.Certificate{certificate}}}
 	go func() { _ = p.server.ServeTLS(l, "", "") }()
 	return p, nil
 }
 
-func clientOf(c net.Conn) netip.Addr { return c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() }
+func clientAddr(c net.Conn) netip.Addr {
+	return c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+}
 
-func (p *apiProxy) accept(ctx context.Context, c net.Conn) context.Context {
+func (p *apiProxy) assignServer(ctx context.Context, c net.Conn) context.Context {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	server := p.pinned[clientOf(c)]
+	server := p.serverByClient[clientAddr(c)]
 	if server == "" {
-		server = p.cluster.host.At(p.cluster.port)
+		server = p.cluster.host.Addr(p.cluster.port)
 	}
 	p.conns[c] = server
 	return context.WithValue(ctx, serverKey{}, server)
 }
 
-func (p *apiProxy) forget(c net.Conn, state http.ConnState) {
+func (p *apiProxy) forgetClosedConn(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -85,18 +89,18 @@ func (p *apiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	p.mu.Lock()
 	hook := p.hook
-	p.running[r] = cancel
+	p.inFlight[r] = cancel
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		delete(p.running, r)
+		delete(p.inFlight, r)
 	}()
 	if hook != nil && hook(w, r) {
 		return
 	}
 	if isFullList(r) {
-		p.listed(r)
+		p.onFullList(r)
 	}
 	(&httputil.ReverseProxy{Transport: p.upstream, FlushInterval: -1, ErrorLog: p.server.ErrorLog,
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -104,10 +108,10 @@ func (p *apiProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}}).ServeHTTP(w, r.WithContext(ctx))
 }
 
-// collectionOf returns the resource that a request lists or watches, and "" if it does neither.
+// collectionOf returns the resource that a request lists or watches, or "" for any other request.
 func collectionOf(r *http.Request) string {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	prefix := map[string]int{"api": 2, "apis": 3}[parts[0]] // up to the version
+	prefix := map[string]int{"api": 2, "apis": 3}[parts[0]] // the number of path segments up to the version
 	if r.Method != http.MethodGet || prefix == 0 || len(parts) <= prefix {
 		return ""
 	}
@@ -117,9 +121,11 @@ func collectionOf(r *http.Request) string {
 	return ""
 }
 
-// isFullList reports whether a request begins to fetch all objects of a kind, as a list or at the start of a watch.
-// The lists of mere metadata with which replicas audit their copies at rest do not count. Nor do those of events:
-// their watches get no bookmarks, so they expire at rest too.
+// isFullList reports whether a request starts to fetch all objects of a kind, either as a list or as the initial events
+// of a watch.
+//
+// Metadata-only lists do not count, because idle replicas use them to audit their caches. Lists of Events do not count
+// either: Event watches get no bookmarks, so they expire even when nothing changes.
 func isFullList(r *http.Request) bool {
 	q := r.URL.Query()
 	switch {
@@ -150,31 +156,32 @@ func (p *apiProxy) intercept(hook requestHook) (end func() error) {
 func (p *apiProxy) endWatches(resource string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for r, cancel := range p.running {
+	for r, cancel := range p.inFlight {
 		if collectionOf(r) == resource {
 			cancel()
 		}
 	}
 }
 
-// pin closes the connections of a client, and sends its next ones to an API server; "" = the first.
-func (p *apiProxy) pin(client netip.Addr, server string) {
+// pinClient closes a client's connections, and routes its future connections to the given API server. An empty server
+// means the first API server.
+func (p *apiProxy) pinClient(client netip.Addr, server string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pinned[client] = server
+	p.serverByClient[client] = server
 	for c := range p.conns {
-		if clientOf(c) == client {
-			_ = c.(*tls.Conn).NetConn().Close() // TLS would wait for a client that is cut off
+		if clientAddr(c) == client {
+			_ = c.(*tls.Conn).NetConn().Close() // A TLS close would wait for a client that is cut off.
 		}
 	}
 }
 
-// connected reports whether a client has a connection to an API server.
-func (p *apiProxy) connected(client netip.Addr, server string) bool {
+// isConnected reports whether a client has a connection to an API server.
+func (p *apiProxy) isConnected(client netip.Addr, server string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for c, to := range p.conns {
-		if clientOf(c) == client && to == server {
+		if clientAddr(c) == client && to == server {
 			return true
 		}
 	}

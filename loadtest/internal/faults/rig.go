@@ -23,28 +23,28 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
-// rig is one installation: a group with the Envoys a and b, and an edge replica with the Envoy e. It serves many
-// trials, one after another.
+// rig is one Fleetgate installation under test. Its group of replicas serves the Envoys a and b, and its edge replica
+// serves the Envoy e. A rig runs many trials, one after another.
 type rig struct {
-	*site
-	dir     string       // of its logs and keys
-	program string       // that new Pods run
-	log     *slog.Logger // what its trials do
+	*testbed
+	dir     string       // holds the rig's logs and keys
+	program string       // the fleetgate binary that new Pods run
+	log     *slog.Logger // logs the steps of the rig's trials
 	judge   *judge.Judge
 	tenants *tenants
-	keys    keys
+	keys    keyDir
 	fleet   deployment
 
 	churn        *churnMeter
-	apiServers   *apiProxy
-	quietServer  *apiProxy
-	certificates *balancer // in front of the replicas, for Envoys and the edge replica
+	homeProxy    *apiProxy
+	quietProxy   *apiProxy
+	certBalancer *balancer // forwards certificate requests of the Envoys and the edge replica to the replicas
 	replicas     []*replica
 	edge         *replica
 	a, b, e      *envoy
 
-	trimmed bool     // its logs lack their first entries
-	struck  []string // the Pods whose Envoy was ended by a fault
+	logsTrimmed bool     // the replicas' Raft logs no longer have their first entries
+	crashedPods []string // the Pods whose Envoy a fault has killed
 
 	closers []func()
 }
@@ -68,18 +68,20 @@ func (r *rig) newHost() (*machine.Host, error) {
 func (r *rig) envoys() []*envoy { return []*envoy{r.a, r.b, r.e} }
 
 func (r *rig) voters() []*replica {
-	return slices.DeleteFunc(slices.Clone(r.replicas), func(p *replica) bool { return !p.votes })
+	return slices.DeleteFunc(slices.Clone(r.replicas), func(p *replica) bool { return !p.isVoter })
 }
 
-// newRig returns a rig that is well, under steady changes and requests. The caller must close it, even after an error.
-func (s *site) newRig(ctx context.Context, replicas int, program string) (*rig, error) {
-	name := fmt.Sprint("rig", s.rigs.Add(1))
-	r := &rig{site: s, dir: filepath.Join(s.dir, name), program: program,
+// newRig returns a healthy rig that receives a steady flow of changes and requests. The caller must close the rig, even
+// after an error.
+func (s *testbed) newRig(ctx context.Context, replicas int, program string) (*rig, error) {
+	name := fmt.Sprint("rig", s.rigCount.Add(1))
+	r := &rig{testbed: s, dir: filepath.Join(s.dir, name), program: program,
 		judge: judge.New(tenantCount, []string{"a", "b", "e"}, s.limits.change)}
 	r.tenants = &tenants{cluster: s.cluster, judge: r.judge, class: name, namespaces: spreadNamespaces(name)}
 	r.onClose(func() { r.tenants.remove(ctx) })
 	for _, step := range []func(context.Context) error{
-		r.openLog, r.tenants.create, r.startProxies, func(ctx context.Context) error { return r.startGroup(ctx, replicas) },
+		r.openLog, r.tenants.create, r.startAPIProxies,
+		func(ctx context.Context) error { return r.startGroup(ctx, replicas) },
 		r.awaitFleet, r.startEdge, r.startEnvoys,
 	} {
 		if err := step(ctx); err != nil {
@@ -87,7 +89,7 @@ func (s *site) newRig(ctx context.Context, replicas int, program string) (*rig, 
 		}
 	}
 	r.startLoad(ctx)
-	return r, poll(ctx, r.limits.heal, func() error { return r.well(ctx) })
+	return r, poll(ctx, r.limits.heal, func() error { return r.checkHealthy(ctx) })
 }
 
 func (r *rig) openLog(context.Context) error {
@@ -102,24 +104,25 @@ func (r *rig) openLog(context.Context) error {
 	return err
 }
 
-// scope returns the namespaces that the rig reads: all, unless other rigs run beside it.
-func (r *rig) scope() []string {
-	if r.shared {
+// watchedNamespaces returns the namespaces that the rig's replicas read. It returns nil, which means all namespaces,
+// unless other rigs run concurrently.
+func (r *rig) watchedNamespaces() []string {
+	if r.concurrent {
 		return r.tenants.namespaces
 	}
 	return nil
 }
 
-func (r *rig) startProxies(context.Context) (err error) {
+func (r *rig) startAPIProxies(context.Context) (err error) {
 	r.churn = newChurnMeter(r.log)
-	if r.apiServers, err = newAPIProxy(r.cluster, r.churn.listsOf(clusterName)); err != nil {
+	if r.homeProxy, err = newAPIProxy(r.cluster, r.churn.listCounter(clusterName)); err != nil {
 		return err
 	}
-	r.onClose(r.apiServers.close)
-	if r.quietServer, err = newAPIProxy(r.cluster.quiet, r.churn.listsOf(quietName)); err != nil {
+	r.onClose(r.homeProxy.close)
+	if r.quietProxy, err = newAPIProxy(r.cluster.quiet, r.churn.listCounter(quietClusterName)); err != nil {
 		return err
 	}
-	r.onClose(r.quietServer.close)
+	r.onClose(r.quietProxy.close)
 	return nil
 }
 
@@ -133,30 +136,30 @@ func (r *rig) startGroup(ctx context.Context, size int) (err error) {
 		if err != nil {
 			return err
 		}
-		p.votes = size != nine || n < votersOfNine
+		p.isVoter = size != largeGroupSize || n < largeGroupVoters
 		r.replicas = append(r.replicas, p)
-		peers, issuers = append(peers, p.Host.At(raftPort)), append(issuers, p.Host.At(certificatesPort))
+		peers, issuers = append(peers, p.Host.Addr(raftPort)), append(issuers, p.Host.Addr(certificatesPort))
 	}
-	if r.certificates, err = newBalancer(r.cluster.host, issuers...); err != nil {
+	if r.certBalancer, err = newBalancer(r.cluster.host, issuers...); err != nil {
 		return err
 	}
-	r.onClose(r.certificates.close)
+	r.onClose(r.certBalancer.close)
 	for _, p := range r.replicas {
 		settings := map[string]any{"peers": peers, "marker-file": filepath.Join(r.dir, "founded"),
-			"fleet-xds": r.cluster.host.At(xdsPort)}
-		if size == nine {
-			settings["voters"] = votersOfNine + 1 // the names begin with replica-1
+			"fleet-xds": r.cluster.host.Addr(xdsPort)}
+		if size == largeGroupSize {
+			settings["voters"] = largeGroupVoters + 1 // Replica names count from 1, not from 0.
 		}
-		if err := errors.Join(p.configure(r.tenants.controller(), settings), p.Start()); err != nil {
+		if err := errors.Join(p.writeConfig(r.tenants.controllerName(), settings), p.Start()); err != nil {
 			return err
 		}
 	}
-	return poll(ctx, r.limits.heal, func() error { return r.register(ctx) })
+	return poll(ctx, r.limits.heal, func() error { return r.registerClusters(ctx) })
 }
 
-// register adds the member clusters, once all replicas are ready.
-func (r *rig) register(ctx context.Context) error {
-	if err := allReady(ctx, r.replicas); err != nil {
+// registerClusters registers both member clusters. It fails unless all replicas are ready.
+func (r *rig) registerClusters(ctx context.Context) error {
+	if err := checkAllReady(ctx, r.replicas); err != nil {
 		return err
 	}
 	add := func(name string, at *apiProxy, namespaces []string) error {
@@ -164,10 +167,10 @@ func (r *rig) register(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return r.replicas[0].call(ctx, "/v1/clusters/register",
+		return r.replicas[0].callAdmin(ctx, "/v1/clusters/register",
 			api.RegisterRequest{Cluster: name, Scope: within, Kubeconfig: at.kubeconfig()}, nil)
 	}
-	return errors.Join(add(clusterName, r.apiServers, r.scope()), add(quietName, r.quietServer, nil))
+	return errors.Join(add(clusterName, r.homeProxy, r.watchedNamespaces()), add(quietClusterName, r.quietProxy, nil))
 }
 
 const edgeAccount = "fleetgate-edge"
@@ -185,33 +188,34 @@ func (r *rig) startEdge(ctx context.Context) error {
 	if _, err := r.createPod(ctx, pod, edgeAccount, token); err != nil {
 		return err
 	}
-	member := map[string]any{"name": clusterName, "kubeconfig": kubeconfig, "namespace": append([]string{}, r.scope()...)}
-	return errors.Join(os.WriteFile(kubeconfig, []byte(r.apiServers.kubeconfig()), 0o600),
-		r.edge.configure(r.tenants.controller(), map[string]any{"edge-of": r.certificates.address(),
+	member := map[string]any{"name": clusterName, "kubeconfig": kubeconfig,
+		"namespace": append([]string{}, r.watchedNamespaces()...)}
+	return errors.Join(os.WriteFile(kubeconfig, []byte(r.homeProxy.kubeconfig()), 0o600),
+		r.edge.writeConfig(r.tenants.controllerName(), map[string]any{"edge-of": r.certBalancer.address(),
 			"group-ca": r.keys.Proxies.CertFile(), "group-token": token, "cluster": []any{member}}),
 		r.edge.Start())
 }
 
 func (r *rig) startEnvoys(ctx context.Context) error {
 	var errs [3]error
-	r.a, errs[0] = r.newEnvoy("a", r.certificates.address(), r.replicas...)
-	r.b, errs[1] = r.newEnvoy("b", r.certificates.address(), r.replicas...)
-	r.e, errs[2] = r.newEnvoy("e", r.edge.Host.At(certificatesPort), r.edge)
+	r.a, errs[0] = r.newEnvoy("a", r.certBalancer.address(), r.replicas...)
+	r.b, errs[1] = r.newEnvoy("b", r.certBalancer.address(), r.replicas...)
+	r.e, errs[2] = r.newEnvoy("e", r.edge.Host.Addr(certificatesPort), r.edge)
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}
 	var all errgroup.Group
 	for _, e := range r.envoys() {
 		all.Go(func() error {
-			end := r.judge.Excuse(e.name, judge.Lost)
+			end := r.judge.SuspendRule(e.name, judge.RequestLost)
 			defer func() { end(time.Now()) }()
-			if err := poll(ctx, r.limits.heal, func() error { return allReady(ctx, e.servers) }); err != nil {
+			if err := poll(ctx, r.limits.heal, func() error { return checkAllReady(ctx, e.servers) }); err != nil {
 				return err
 			}
 			if err := errors.Join(r.replacePod(ctx, e), e.Start()); err != nil {
 				return err
 			}
-			return errors.Join(poll(ctx, r.limits.heal, func() error { return e.sweep(ctx) }), r.markReady(ctx, e))
+			return errors.Join(poll(ctx, r.limits.heal, func() error { return e.sendAllProbes(ctx) }), r.markReady(ctx, e))
 		})
 	}
 	return all.Wait()
@@ -230,7 +234,7 @@ func (r *rig) startLoad(ctx context.Context) {
 	running.Go(func() { r.followLeader(ctx) })
 	running.Go(func() {
 		if err := r.tenants.changeSteadily(ctx); err != nil {
-			r.judge.Violate(time.Now(), notInjected, "the changes", "%v", err)
+			r.judge.AddViolation(time.Now(), harnessError, "the changes", "%v", err)
 		}
 	})
 }

@@ -9,25 +9,26 @@ import (
 	"time"
 )
 
-// plan is what a trial does. The seed and the trial's number decide the rest, such as which bit is flipped.
-type plan struct {
-	number   int
-	kinds    []*kind // one or two
-	replicas int
-	leader   int           // the index of the fault whose victim leads; none if there is no such fault
-	gap      time.Duration // between the beginnings of two faults
-	lasts    time.Duration // at least
+// trialPlan describes the faults of one trial. The seed and the trial's number determine the remaining details, such as
+// which bit is flipped.
+type trialPlan struct {
+	number      int
+	kinds       []*kind // one or two
+	replicas    int
+	leaderFault int           // the index of the fault whose victim is the leader; out of range if there is none
+	gap         time.Duration // the time between the starts of two faults
+	minDuration time.Duration // how long the faults last at least
 }
 
 const (
-	pairedShare = 0.35 // of the faults, if the kinds allow it
-	fiveShare   = 0.15
-	longShare   = 0.06 // of the trials whose faults last until they are ended
+	pairedShare      = 0.35 // the share of faults that run in pairs, if their kinds allow it
+	fiveReplicaShare = 0.15
+	longTrialShare   = 0.06 // the share of trials with a persistent fault that last for longFault
 
 	shortFault, longFault = 2 * time.Second, time.Minute
 )
 
-func (p plan) String() string {
+func (p trialPlan) String() string {
 	var names []string
 	for _, k := range p.kinds {
 		names = append(names, k.name)
@@ -35,59 +36,62 @@ func (p plan) String() string {
 	return strings.Join(names, " + ")
 }
 
-func (p plan) any(has func(*kind) bool) bool { return slices.ContainsFunc(p.kinds, has) }
+func (p trialPlan) hasKind(has func(*kind) bool) bool { return slices.ContainsFunc(p.kinds, has) }
 
-// hitsOneCluster reports whether all faults are faults of the member cluster with the Gateway.
-func (p plan) hitsOneCluster() bool { return !p.any(func(k *kind) bool { return !k.ofCluster }) }
-
-// losesMajority reports whether the faults together leave no majority of well replicas.
-func (p plan) losesMajority() bool {
-	return p.replicas == 3 && len(p.kinds) == 2 && p.kinds[0].weakens && p.kinds[1].weakens
+// hitsOneCluster reports whether all faults of the trial affect only the member cluster that has the Gateway.
+func (p trialPlan) hitsOneCluster() bool {
+	return !p.hasKind(func(k *kind) bool { return !k.clusterOnly })
 }
 
-// schedule returns trials with at least count faults. A longer schedule begins with the shorter one. The kinds are
-// dealt from a deck that has each as often as its weight, so none is left out by chance.
-func schedule(seed uint64, kinds []*kind, count int) (plans []plan) {
+// losesMajority reports whether the faults together leave no majority of healthy replicas.
+func (p trialPlan) losesMajority() bool {
+	return p.replicas == 3 && len(p.kinds) == 2 && p.kinds[0].weakensQuorum && p.kinds[1].weakensQuorum
+}
+
+// scheduleTrials returns trials with at least count faults in total. A larger count extends the schedule without
+// changing its beginning. Kinds are drawn from a shuffled deck that holds each kind as many times as its weight, so
+// that no kind is left out by chance.
+func scheduleTrials(seed uint64, kinds []*kind, count int) (plans []trialPlan) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var deck []*kind
 	for faults, paired := 0, 0; faults < count; {
 		if len(deck) == 0 {
-			deck = shuffled(random, kinds)
+			deck = shuffledDeck(random, kinds)
 		}
-		p := plan{number: len(plans) + 1, kinds: []*kind{deck[0]}, replicas: 3, leader: random.IntN(3) - 1,
-			gap: time.Duration(random.IntN(3000)) * time.Millisecond, lasts: shortFault}
+		p := trialPlan{number: len(plans) + 1, kinds: []*kind{deck[0]}, replicas: 3, leaderFault: random.IntN(3) - 1,
+			gap: time.Duration(random.IntN(3000)) * time.Millisecond, minDuration: shortFault}
 		deck = deck[1:]
 		if i := slices.IndexFunc(deck, p.kinds[0].pairsWith); i >= 0 && float64(paired) < pairedShare*float64(faults) {
 			p.kinds, paired = append(p.kinds, deck[i]), paired+2
 			deck = slices.Delete(deck, i, i+1)
 		}
-		p.complete(random)
+		p.chooseParameters(random)
 		plans, faults = append(plans, p), faults+len(p.kinds)
 	}
 	return plans
 }
 
-func (p *plan) complete(random *rand.Rand) {
-	five, long := random.Float64() < fiveShare, random.Float64() < longShare
+func (p *trialPlan) chooseParameters(random *rand.Rand) {
+	five, long := random.Float64() < fiveReplicaShare, random.Float64() < longTrialShare
 	if len(p.kinds) == 1 {
-		p.leader = random.IntN(2)
+		p.leaderFault = random.IntN(2)
 	}
-	// Of three replicas, one that has lost its state needs both others.
-	endangered := p.losesMajority() && p.any(func(k *kind) bool { return k.loses })
-	// In a larger group, a member cluster has only one owner.
-	twoOwners := len(p.kinds) == 2 && p.kinds[0].victim == anOwner && p.kinds[1].victim == anOwner
-	if five && p.kinds[0].target != onGroup && !twoOwners || endangered {
+	// In a group of three, a replica that has lost its state needs both of its peers to recover.
+	endangered := p.losesMajority() && p.hasKind(func(k *kind) bool { return k.losesState })
+	// In a group of more than three, a member cluster has only one owner.
+	twoOwners := len(p.kinds) == 2 && p.kinds[0].victim == roleOwner && p.kinds[1].victim == roleOwner
+	if five && p.kinds[0].target != targetGroup && !twoOwners || endangered {
 		p.replicas = 5
 	}
 	for _, k := range p.kinds {
-		p.replicas, p.lasts = max(p.replicas, k.replicas), max(p.lasts, k.lasts)
+		p.replicas, p.minDuration = max(p.replicas, k.replicas), max(p.minDuration, k.minDuration)
 	}
-	if long && p.any(func(k *kind) bool { return k.lasting }) {
-		p.lasts = longFault
+	if long && p.hasKind(func(k *kind) bool { return k.persistent }) {
+		p.minDuration = longFault
 	}
 }
 
-func shuffled(random *rand.Rand, kinds []*kind) (deck []*kind) {
+func shuffledDeck(random *rand.Rand, kinds []*kind) (deck []*kind) {
 	for _, k := range kinds {
 		deck = append(deck, slices.Repeat([]*kind{k}, k.weight)...)
 	}

@@ -18,38 +18,41 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
 
-// limits are the times that the judge allows.
-type limits struct {
-	change  time.Duration // from a write until all Envoys have it; 0 = no limit
-	finding time.Duration // from a fault until status names it
+// timeLimits are the deadlines that Fleetgate must meet in a trial.
+type timeLimits struct {
+	change  time.Duration // from a write until all Envoys serve the change; 0 means no limit
+	finding time.Duration // from a fault until fleetgate status reports it
 	request time.Duration // for one response
 	heal    time.Duration // for anything else
 }
 
-var timed = limits{change: 15 * time.Second, finding: 30 * time.Second, request: 10 * time.Second, heal: time.Minute}
+var defaultLimits = timeLimits{change: 15 * time.Second, finding: 30 * time.Second, request: 10 * time.Second,
+	heal: time.Minute}
 
-// site is what the rigs of a run share.
-type site struct {
-	dir      string
-	programs programs
-	limits   limits
-	seed     uint64
-	machine  *machine.Machine
-	cluster  *cluster
-	shared   bool // several rigs run side by side
+// testbed holds the resources that all rigs of a run share, such as the API servers.
+type testbed struct {
+	dir        string
+	programs   programPaths
+	limits     timeLimits
+	seed       uint64
+	machine    *machine.Machine
+	cluster    *cluster
+	concurrent bool // several rigs run side by side
 
-	rigs atomic.Int64 // how many were started
-	keep atomic.Bool  // dir has the logs of a failure
+	rigCount atomic.Int64 // the number of rigs started so far
+	keepLogs atomic.Bool  // dir has the logs of a failure, and must not be removed
 
-	// alone keeps the starts and faults of other rigs away from a trial that allows a change only a few seconds.
-	alone sync.RWMutex
+	// exclusive is write-locked by a trial that allows only a few seconds for each change, so that no other rig starts
+	// or injects faults during that trial. All other trials hold a read lock.
+	exclusive sync.RWMutex
 
 	mu      sync.Mutex
-	pending []plan
+	pending []trialPlan
 }
 
-func newSite(ctx context.Context, p programs, l limits, seed uint64, plans []plan) (s *site, err error) {
-	s = &site{programs: p, limits: l, seed: seed}
+func newTestbed(ctx context.Context, p programPaths, l timeLimits, seed uint64,
+	plans []trialPlan) (s *testbed, err error) {
+	s = &testbed{programs: p, limits: l, seed: seed}
 	if s.dir, err = os.MkdirTemp("", "faults-"); err != nil {
 		return nil, err
 	}
@@ -57,7 +60,7 @@ func newSite(ctx context.Context, p programs, l limits, seed uint64, plans []pla
 		return nil, errors.Join(err, os.RemoveAll(s.dir))
 	}
 	s.cluster = &cluster{dir: filepath.Join(s.dir, "cluster")}
-	second := slices.ContainsFunc(plans, func(p plan) bool { return p.any((*kind).usesSecondAPIServer) })
+	second := slices.ContainsFunc(plans, func(p trialPlan) bool { return p.hasKind((*kind).usesSecondAPIServer) })
 	if err = s.cluster.start(ctx, s.machine, p, second); err == nil {
 		err = (&tenants{cluster: s.cluster}).post(ctx, []object{
 			{coreAPI + "/namespaces", "{apiVersion: v1, kind: Namespace, metadata: {name: " + registration.Namespace + "}}"},
@@ -68,30 +71,31 @@ func newSite(ctx context.Context, p programs, l limits, seed uint64, plans []pla
 		err = createQuietTenant(ctx, s.cluster.quiet)
 	}
 	if err != nil {
-		s.keep.Store(ctx.Err() == nil)
+		s.keepLogs.Store(ctx.Err() == nil)
 		s.close()
 		return nil, fmt.Errorf("starting the API servers: %w; their logs are in %s", err, s.cluster.dir)
 	}
 	return s, nil
 }
 
-func (s *site) close() {
+func (s *testbed) close() {
 	s.cluster.close()
 	s.machine.Close()
 	_ = os.RemoveAll(filepath.Join(s.cluster.dir, "etcd"))
-	if !s.keep.Load() {
+	if !s.keepLogs.Load() {
 		_ = os.RemoveAll(s.dir)
 	}
 }
 
-// run runs trials on some rigs side by side. It calls report for one trial at a time, with the directory of its logs.
-func (s *site) run(ctx context.Context, plans []plan, rigs int, report func(t result.Trial, logs string)) {
-	s.pending, s.shared = slices.Clone(plans), rigs > 1
+// run runs the trials on the given number of concurrent rigs. It calls report with the result and the log directory of
+// each trial. Calls to report never overlap.
+func (s *testbed) run(ctx context.Context, plans []trialPlan, rigs int, report func(t result.Trial, logs string)) {
+	s.pending, s.concurrent = slices.Clone(plans), rigs > 1
 	var reporting sync.Mutex
 	var running sync.WaitGroup
 	for range min(rigs, len(plans)) {
 		running.Go(func() {
-			s.work(ctx, func(t result.Trial, logs string) {
+			s.runWorker(ctx, func(t result.Trial, logs string) {
 				reporting.Lock()
 				defer reporting.Unlock()
 				report(t, logs)
@@ -102,8 +106,8 @@ func (s *site) run(ctx context.Context, plans []plan, rigs int, report func(t re
 	running.Wait()
 }
 
-// work runs trials until none is left. It keeps its rig for as long as the trials pass and the rig suits them.
-func (s *site) work(ctx context.Context, report func(result.Trial, string)) {
+// runWorker runs trials until none is left. It reuses its rig as long as the trials pass and can run on that rig.
+func (s *testbed) runWorker(ctx context.Context, report func(result.Trial, string)) {
 	var r *rig
 	discard := func() {
 		if r != nil {
@@ -112,51 +116,52 @@ func (s *site) work(ctx context.Context, report func(result.Trial, string)) {
 		}
 	}
 	defer discard()
-	for p, ok := s.next(r); ok && ctx.Err() == nil; p, ok = s.next(r) {
-		turn := s.alone.RLocker()
+	for p, ok := s.takeNextPlan(r); ok && ctx.Err() == nil; p, ok = s.takeNextPlan(r) {
+		lock := s.exclusive.RLocker()
 		if p.kinds[0].harmless {
-			turn = &s.alone
+			lock = &s.exclusive
 		}
-		turn.Lock()
+		lock.Lock()
 		var err error
-		if !p.suits(r) {
+		if !p.canRunOn(r) {
 			discard()
-			r, err = s.newRig(ctx, p.replicas, s.programs.first(p))
+			r, err = s.newRig(ctx, p.replicas, s.programs.initialBinary(p))
 		}
-		t := p.result()
+		t := p.initialResult()
 		if err == nil {
 			t = r.run(ctx, p)
 		} else {
 			t.Failures = []string{fmt.Sprint("no rig: ", err)}
 		}
-		turn.Unlock()
-		if ctx.Err() != nil { // the trial was cut short, so it says nothing
+		lock.Unlock()
+		if ctx.Err() != nil { // The trial was interrupted, so its result is meaningless.
 			return
 		}
 		report(t, r.dir)
 		if len(t.Failures) > 0 {
-			s.keep.Store(true)
+			s.keepLogs.Store(true)
 			discard()
-		} else if r.waitsLong() { // That would be a further fault of the next trial.
+		} else if r.hasRaisedTimeout() { // A raised timeout would act as an extra fault in the next trial.
 			discard()
 		}
 	}
 }
 
-func (p plan) suits(r *rig) bool {
-	return r != nil && len(r.replicas) == p.replicas && !p.kinds[0].previous
+func (p trialPlan) canRunOn(r *rig) bool {
+	return r != nil && len(r.replicas) == p.replicas && !p.kinds[0].needsPrevious
 }
 
-// next takes the first trial that suits a rig. It takes one that needs another rig if that has waited for long.
-func (s *site) next(r *rig) (p plan, ok bool) {
-	const patience = 60 // trials
+// takeNextPlan removes and returns the first pending trial that can run on r. It returns the oldest pending trial
+// instead if no trial can run on r, or if the oldest trial has waited too long.
+func (s *testbed) takeNextPlan(r *rig) (p trialPlan, ok bool) {
+	const maxOvertaking = 60 // how many later trials may overtake the oldest pending trial
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.pending) == 0 {
 		return p, false
 	}
-	i := slices.IndexFunc(s.pending, func(p plan) bool { return p.suits(r) })
-	if i < 0 || s.pending[i].number > s.pending[0].number+patience {
+	i := slices.IndexFunc(s.pending, func(p trialPlan) bool { return p.canRunOn(r) })
+	if i < 0 || s.pending[i].number > s.pending[0].number+maxOvertaking {
 		i = 0
 	}
 	p = s.pending[i]

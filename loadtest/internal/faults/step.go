@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package faults implements the study of that name. It injects real faults into real replicas, Envoys, links and disks
-// (package machine), under steady changes, and has every answer judged while they last (package judge).
+// Package faults implements the fault injection study. It injects real faults into real replicas, Envoys, network links
+// and disks (package machine) while the configuration keeps changing, and checks every response during the faults
+// (package judge).
 //
-// A site has the API servers, and several rigs. Each rig runs one trial after another of a seeded schedule. A trial
-// injects one or two kinds of faults, which the files kinds_*.go describe.
+// A testbed has the API servers and several rigs, each of which is one Fleetgate installation. The rigs run the trials
+// of a seeded schedule, one trial at a time per rig. A trial injects one or two kinds of faults, which the files
+// kinds_*.go define.
 package faults
 
 import (
@@ -22,33 +24,34 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// Step is the step `faults` of studies.
+// Step implements the `faults` step of a study. Its fields are the step's settings.
 type Step struct {
-	Count int      // of faults; a pair counts as two
-	Rigs  int      // that run side by side
-	Kinds []string // to draw from; none = all
-	// Trials are the numbers of the only trials to run, of the schedule that the seed and the other fields give.
+	Count int      // the number of faults to inject; a pair counts as two
+	Rigs  int      // the number of rigs that run concurrently
+	Kinds []string // the kinds of faults to choose from; empty means all kinds
+	// Trials, if not empty, selects the trials to run by their numbers. The seed and the other fields determine the
+	// schedule that the numbers refer to.
 	Trials   []int
-	Program  string // the fleetgate to test; "" = the one beside this program
-	Previous string // the one from which upgrades begin; "" = the previous release, built from the history
-	Optional bool   // on a computer that cannot inject faults, the step ends with a note instead of an error
+	Program  string // the fleetgate binary to test; "" means the binary next to this program
+	Previous string // the binary to upgrade from; "" means the previous release, built from Git history
+	Optional bool   // if this computer cannot inject faults, end with a note instead of an error
 }
 
-// trialTakes is the mean duration of a trial's fault.
-const trialTakes = 25 * time.Second
+// meanFaultDuration is the mean time that a trial takes for each fault.
+const meanFaultDuration = 25 * time.Second
 
 // Estimate implements study.Step.
 func (s *Step) Estimate() time.Duration {
-	return 30*time.Second + time.Duration(s.Count)*trialTakes/time.Duration(max(1, s.Rigs))
+	return 30*time.Second + time.Duration(s.Count)*meanFaultDuration/time.Duration(max(1, s.Rigs))
 }
 
 // Run implements study.Step.
 func (s *Step) Run(ctx context.Context, b *study.Bench) error {
-	plans, err := s.plans(b.Seed)
+	plans, err := s.selectPlans(b.Seed)
 	if err != nil {
 		return err
 	}
-	if err := machine.Try(); errors.Is(err, machine.ErrUnsupported) && s.Optional {
+	if err := machine.CheckSupport(); errors.Is(err, machine.ErrUnsupported) && s.Optional {
 		b.Note("No fault was injected: %v.", err)
 		_, _ = fmt.Fprintln(os.Stderr, "faults: SKIPPED:", err)
 		return nil
@@ -60,21 +63,21 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 		return err
 	}
 	b.Note("%s%s.", programNote, programs.version)
-	site, err := newSite(ctx, programs, timed, b.Seed, plans)
+	site, err := newTestbed(ctx, programs, defaultLimits, b.Seed, plans)
 	if err != nil {
 		return err
 	}
-	done, failed, used := 0, 0, readUsage()
+	done, failed, used := 0, 0, readCPUUsage()
 	site.run(ctx, plans, max(1, s.Rigs), func(t result.Trial, logs string) {
 		done++
 		if len(t.Failures) > 0 {
 			failed++
 		}
-		record(b, t)
-		describe(os.Stderr, t, logs)
+		recordTrial(b, t)
+		printTrial(os.Stderr, t, logs)
 		b.Progress(float64(done) / float64(len(plans)))
 	})
-	b.For(result.Fleetgate).Record(loadMetric, nil, coresSince(used))
+	b.For(result.Fleetgate).Record(loadMetric, nil, busyCoresSince(used))
 	site.close()
 	if failed > 0 {
 		return fmt.Errorf("%d of %d trials have failed; repeat one with --set trials=[NUMBER]", failed, done)
@@ -84,18 +87,18 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 
 const programNote, loadMetric = "The control plane is ", "fault-load"
 
-func (s *Step) plans(seed uint64) ([]plan, error) {
+func (s *Step) selectPlans(seed uint64) ([]trialPlan, error) {
 	kinds, err := kindsNamed(s.Kinds)
 	if err != nil {
 		return nil, err
 	}
-	plans := slices.DeleteFunc(schedule(seed, kinds, s.Count), func(p plan) bool {
+	plans := slices.DeleteFunc(scheduleTrials(seed, kinds, s.Count), func(p trialPlan) bool {
 		return len(s.Trials) > 0 && !slices.Contains(s.Trials, p.number)
 	})
 	return plans, expect(len(plans) > 0, "the schedule has no such trials: raise count")
 }
 
-func record(b *study.Bench, t result.Trial) {
+func recordTrial(b *study.Bench, t result.Trial) {
 	b.Trial(t)
 	bench, size := b.For(result.Fleetgate), map[string]int{"faults": len(t.Faults)}
 	bench.Record("fault-wait", size, t.Wait)
@@ -103,25 +106,25 @@ func record(b *study.Bench, t result.Trial) {
 	bench.Record("fault-failures", size, float64(len(t.Failures)))
 }
 
-// describe prints a line for a trial, and one for each of its failures.
-func describe(w io.Writer, t result.Trial, logs string) {
+// printTrial prints a summary line for a trial, and a line for each failure.
+func printTrial(w io.Writer, t result.Trial, logs string) {
 	verdict, details := "ok  ", ""
 	if len(t.Failures) > 0 {
 		verdict, details = "FAIL", fmt.Sprintf("     %s\n     logs: %s\n", strings.Join(t.Failures, "\n     "), logs)
 	}
 	_, _ = fmt.Fprintf(w, "\r%s trial %d, %d replicas, %s: lasted %.1f s, changes took %.1f s, well after %.1f s; "+
-		"%d moves, %d leaders, %d lists\n%s", verdict, t.Number, t.Replicas, faultsOf(t), t.Lasted, t.Wait, t.Healed,
-		total(t.Moves), t.Leaders, total(t.Lists), details)
+		"%d moves, %d leaders, %d lists\n%s", verdict, t.Number, t.Replicas, faultNames(t), t.Lasted, t.Wait, t.Healed,
+		sumCounts(t.Moves), t.Leaders, sumCounts(t.Lists), details)
 }
 
-func total(byCluster map[string]int) (sum int) {
+func sumCounts(byCluster map[string]int) (sum int) {
 	for _, n := range byCluster {
 		sum += n
 	}
 	return sum
 }
 
-func faultsOf(t result.Trial) string {
+func faultNames(t result.Trial) string {
 	var names []string
 	for _, f := range t.Faults {
 		if f.Leader {

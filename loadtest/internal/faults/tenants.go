@@ -24,20 +24,22 @@ import (
 
 const (
 	tenantCount = 3
-	// users is how many passwords a tenant's Secret has beside the keeper's. Each of its versions drops the first.
-	users    = 40
-	password = "open sesame"
-	// changeEvery is the pause between two of the steady changes.
-	changeEvery = time.Second
+	// userCount is the number of users in a tenant's Secret, not counting the permanent user "keeper". Each new version
+	// of the Secret revokes the first of these users.
+	userCount = 40
+	password  = "open sesame"
+	// changeInterval is the pause between two changes in changeSteadily.
+	changeInterval = time.Second
 
-	gatewayAPI = "/apis/gateway.networking.k8s.io/v1"
-	policyAPI  = "/apis/fleetgate.io/v1alpha1"
-	sliceAPI   = "/apis/discovery.k8s.io/v1"
-	coreAPI    = "/api/v1"
+	gatewayAPI   = "/apis/gateway.networking.k8s.io/v1"
+	policyAPI    = "/apis/fleetgate.io/v1alpha1"
+	discoveryAPI = "/apis/discovery.k8s.io/v1"
+	coreAPI      = "/api/v1"
 )
 
-// tenants writes the objects of one rig. Each tenant has a namespace with the routes site, door and vault on one host.
-// The first also has the Gateway.
+// tenants writes the Kubernetes objects of one rig. Each tenant has a namespace with three routes on one hostname:
+// "site" is always open, "door" gains and loses a policy, and "vault" is always protected. The first tenant's namespace
+// also has the Gateway.
 type tenants struct {
 	cluster    *cluster
 	judge      *judge.Judge
@@ -45,9 +47,9 @@ type tenants struct {
 	namespaces []string
 	issuer     *load.Issuer
 	backends   []*http.Server
-	ports      []uint16 // of the backends
+	ports      []uint16 // the port of each backend
 
-	writing [tenantCount]sync.Mutex // so that versions are written in their order
+	writeMu [tenantCount]sync.Mutex // ensures that a tenant's versions are written in order
 }
 
 // spreadNamespaces returns names whose hashes are evenly spread, so that they can belong to different shards.
@@ -61,9 +63,9 @@ func spreadNamespaces(prefix string) (names []string) {
 	return names
 }
 
-func (t *tenants) controller() string { return "fleetgate.io/" + t.class }
+func (t *tenants) controllerName() string { return "fleetgate.io/" + t.class }
 
-func hostOf(tenant int) string { return fmt.Sprintf("t%d.faults.test", tenant) }
+func tenantHost(tenant int) string { return fmt.Sprintf("t%d.faults.test", tenant) }
 
 func (t *tenants) path(api string, tenant int, resource string) string {
 	return api + "/namespaces/" + t.namespaces[tenant] + "/" + resource
@@ -71,7 +73,7 @@ func (t *tenants) path(api string, tenant int, resource string) string {
 
 // create starts the backends, and writes version 1 of everything.
 func (t *tenants) create(ctx context.Context) (err error) {
-	for n := range judge.Backends {
+	for n := range judge.BackendCount {
 		l, port, err := t.cluster.host.Listen()
 		if err != nil {
 			return err
@@ -92,7 +94,7 @@ func (t *tenants) create(ctx context.Context) (err error) {
 	return t.createGateway(ctx)
 }
 
-// object is the path of a collection, and a manifest.
+// object holds the API path of a collection, and a manifest to create in that collection.
 type object [2]string
 
 func (t *tenants) post(ctx context.Context, objects []object) error {
@@ -116,7 +118,7 @@ func (t *tenants) createGateway(ctx context.Context) (err error) {
 		{t.path(coreAPI, 0, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: tls},
   type: kubernetes.io/tls, stringData: {tls.crt: %q, tls.key: %q}}`, c.PEM, c.Key)},
 		{gatewayAPI + "/gatewayclasses", fmt.Sprintf(`{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass,
-  metadata: {name: %s}, spec: {controllerName: %s}}`, t.class, t.controller())},
+  metadata: {name: %s}, spec: {controllerName: %s}}`, t.class, t.controllerName())},
 		{t.path(gatewayAPI, 0, "gateways"), fmt.Sprintf(`{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway,
   metadata: {name: web}, spec: {gatewayClassName: %s, listeners: [
     {name: http, protocol: HTTP, port: %d, allowedRoutes: {namespaces: {from: All}}},
@@ -132,7 +134,7 @@ func (t *tenants) serviceObjects(tenant int) []object {
 			t.namespaces[tenant])},
 		{t.path(coreAPI, tenant, "services"), `{apiVersion: v1, kind: Service, metadata: {name: app},
   spec: {clusterIP: None, ports: [{name: http, port: 80}]}}`},
-		{t.path(sliceAPI, tenant, "endpointslices"), fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
+		{t.path(discoveryAPI, tenant, "endpointslices"), fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
   metadata: {name: app, labels: {kubernetes.io/service-name: app}}, addressType: IPv4,
   endpoints: [{addresses: [%s]}], ports: %s}`, t.cluster.host.IP, t.slicePorts(1))},
 	}
@@ -143,36 +145,36 @@ func (t *tenants) objects(tenant int) []object {
 		object{t.path(coreAPI, tenant, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: users},
   stringData: {auth: %q}}`, htpasswd(1))},
 		t.policy(tenant, "vault", "vault"))
-	if judge.Closed(tenant, 1) {
-		all = append(all, t.policy(tenant, judge.DoorPolicy(1), "door"))
+	if judge.RequiresPassword(tenant, 1) {
+		all = append(all, t.policy(tenant, judge.ToggledPolicyName(1), "door"))
 	}
 	for _, route := range []string{"site", "door", "vault"} {
 		all = append(all, object{t.path(gatewayAPI, tenant, "httproutes"), fmt.Sprintf(
 			`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s},
   spec: {parentRefs: [{namespace: %s, name: web}], hostnames: [%s], rules: %s}}`,
-			route, t.namespaces[0], hostOf(tenant), rules(tenant, route, 1))})
+			route, t.namespaces[0], tenantHost(tenant), routeRules(tenant, route, 1))})
 	}
 	return all
 }
 
-// createQuietTenant gives a cluster a Service with an endpoint, which all rigs read and none changes.
+// createQuietTenant creates a Service with one endpoint in a cluster. All rigs read the Service, and no rig changes it.
 func createQuietTenant(ctx context.Context, c *cluster) error {
-	t := &tenants{cluster: c, namespaces: []string{quietName}, ports: make([]uint16, judge.Backends)}
+	t := &tenants{cluster: c, namespaces: []string{quietClusterName}, ports: make([]uint16, judge.BackendCount)}
 	t.ports[1] = httpPort
 	return t.post(ctx, t.serviceObjects(0))
 }
 
-func pathOf(route string) string { return "/" + strings.TrimPrefix(route, "site") }
+func routePath(route string) string { return "/" + strings.TrimPrefix(route, "site") }
 
-func rules(tenant int, route string, version int) string {
+func routeRules(tenant int, route string, version int) string {
 	return fmt.Sprintf(`[{"matches": [{"path": {"value": %q}}], "backendRefs": [{"name": "app", "port": 80}],
   "filters": [{"type": "ResponseHeaderModifier", "responseHeaderModifier": {"set": [
     {"name": "x-route", "value": "%d %s"}, {"name": "x-version", "value": "%d"}]}}]}]`,
-		pathOf(route), tenant, route, version)
+		routePath(route), tenant, route, version)
 }
 
 func (t *tenants) slicePorts(version int) string {
-	return fmt.Sprintf(`[{"name": "http", "port": %d}]`, t.ports[version%judge.Backends])
+	return fmt.Sprintf(`[{"name": "http", "port": %d}]`, t.ports[version%judge.BackendCount])
 }
 
 func (t *tenants) policy(tenant int, name, route string) object {
@@ -188,60 +190,63 @@ func htpasswd(version int) string {
 	sum := sha1.Sum([]byte(password))
 	hash := ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:]) + "\n"
 	text := "keeper" + hash
-	for n := range users {
+	for n := range userCount {
 		text += userName(version+n) + hash
 	}
 	return text
 }
 
-// change writes the next version of a fact, if the judge could tell it from the earlier ones.
-func (t *tenants) change(ctx context.Context, f judge.Fact) error {
-	t.writing[f.Tenant].Lock()
-	defer t.writing[f.Tenant].Unlock()
-	version, ok := t.judge.Begin(f)
+// change writes the next version of a tenant's setting. It does nothing if the judge could not distinguish that version
+// from earlier versions.
+func (t *tenants) change(ctx context.Context, f judge.TenantSetting) error {
+	t.writeMu[f.Tenant].Lock()
+	defer t.writeMu[f.Tenant].Unlock()
+	version, ok := t.judge.BeginWrite(f)
 	if !ok {
 		return nil
 	}
-	if err := t.write(ctx, f, version); err != nil {
+	if err := t.writeVersion(ctx, f, version); err != nil {
 		return fmt.Errorf("changing %s: %w", f, err)
 	}
-	t.judge.Written(f, version, time.Now())
+	t.judge.EndWrite(f, version, time.Now())
 	return nil
 }
 
-func (t *tenants) write(ctx context.Context, f judge.Fact, version int) error {
+func (t *tenants) writeVersion(ctx context.Context, f judge.TenantSetting, version int) error {
 	patch := func(api, name, body string) error {
 		return t.cluster.do(ctx, "PATCH", t.path(api, f.Tenant, name), body, nil)
 	}
 	switch {
 	case f.Setting == judge.Route:
-		return patch(gatewayAPI, "httproutes/site", `{"spec": {"rules": `+rules(f.Tenant, "site", version)+`}}`)
+		return patch(gatewayAPI, "httproutes/site", `{"spec": {"rules": `+routeRules(f.Tenant, "site", version)+`}}`)
 	case f.Setting == judge.Endpoint:
-		return patch(sliceAPI, "endpointslices/app", `{"ports": `+t.slicePorts(version)+`}`)
+		return patch(discoveryAPI, "endpointslices/app", `{"ports": `+t.slicePorts(version)+`}`)
 	case f.Setting == judge.Passwords:
 		auth, _ := json.Marshal([]byte(htpasswd(version))) // as base64
 		return patch(coreAPI, "secrets/users", fmt.Sprintf(`{"data": {"auth": %s}}`, auth))
-	case judge.Closed(f.Tenant, version):
-		return t.post(ctx, []object{t.policy(f.Tenant, judge.DoorPolicy(version), "door")})
+	case judge.RequiresPassword(f.Tenant, version):
+		return t.post(ctx, []object{t.policy(f.Tenant, judge.ToggledPolicyName(version), "door")})
 	}
-	return t.cluster.do(ctx, "DELETE", t.path(policyAPI, f.Tenant, "accesspolicies/"+judge.DoorPolicy(version-1)), "", nil)
+	return t.cluster.do(ctx, "DELETE",
+		t.path(policyAPI, f.Tenant, "accesspolicies/"+judge.ToggledPolicyName(version-1)), "", nil)
 }
 
-// changeAll changes some settings of every tenant.
+// changeAll changes the given settings of every tenant.
 func (t *tenants) changeAll(ctx context.Context, settings ...judge.Setting) (err error) {
 	for _, s := range settings {
 		for tenant := range tenantCount {
-			err = errors.Join(err, t.change(ctx, judge.Fact{Tenant: tenant, Setting: s}))
+			err = errors.Join(err, t.change(ctx, judge.TenantSetting{Tenant: tenant, Setting: s}))
 		}
 	}
 	return err
 }
 
-// changeSteadily changes a route or an endpoint at a steady rate, until ctx is cancelled or a write fails. The tenants
-// take turns: the leader weighs them by their changes, and would move shards whenever chance made one of them heavier.
+// changeSteadily changes a route or an endpoint at a steady rate, until ctx is cancelled or a write fails. It picks the
+// tenants round-robin. The leader weighs tenants by their rate of changes, so a random choice would make it move
+// shards.
 func (t *tenants) changeSteadily(ctx context.Context) error {
-	for n := 0; pause(ctx, changeEvery); n++ {
-		f := judge.Fact{Tenant: n % tenantCount, Setting: judge.Settings[n%2]}
+	for n := 0; pause(ctx, changeInterval); n++ {
+		f := judge.TenantSetting{Tenant: n % tenantCount, Setting: judge.Settings[n%2]}
 		if err := t.change(ctx, f); err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -249,7 +254,8 @@ func (t *tenants) changeSteadily(ctx context.Context) error {
 	return nil
 }
 
-// remove stops the backends, and deletes what a later rig that reads all namespaces would report.
+// remove stops the backends and deletes the rig's objects, which would otherwise cause findings in a later rig that
+// reads all namespaces.
 func (t *tenants) remove(ctx context.Context) {
 	for _, s := range t.backends {
 		_ = s.Close()

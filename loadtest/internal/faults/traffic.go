@@ -17,18 +17,19 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
 )
 
-// The Gateway's ports. Tenants with odd numbers are asked over TLS.
+// These are the Gateway's ports. Requests to odd-numbered tenants use TLS.
 const httpPort, httpsPort = 8080, 8443
 
-// Each Envoy gets probesPerStep of all probes in turn at every step, and those that a change is waiting for.
-const probeStep, probesPerStep = 300 * time.Millisecond, 2
+// In every probeInterval, each Envoy gets the next probesPerInterval probes of a fixed cycle, plus the probes that
+// would reveal a pending change.
+const probeInterval, probesPerInterval = 300 * time.Millisecond, 2
 
 // prober sends the requests to one Envoy.
 type prober struct {
 	envoy  string
 	judge  *judge.Judge
 	client *http.Client
-	mu     sync.Mutex // the judge needs one request at a time
+	mu     sync.Mutex // serializes requests, as the judge requires
 }
 
 func (r *rig) newProber(e *envoy) *prober {
@@ -45,24 +46,25 @@ func (r *rig) newProber(e *envoy) *prober {
 // run sends requests until ctx is cancelled.
 func (p *prober) run(ctx context.Context) {
 	defer p.client.CloseIdleConnections()
-	for n := 0; pause(ctx, probeStep); {
+	for n := 0; pause(ctx, probeInterval); {
 		for tenant := range tenantCount {
-			for _, probe := range p.judge.Pending(p.envoy, tenant) {
+			for _, probe := range p.judge.PendingProbes(p.envoy, tenant) {
 				p.send(ctx, tenant, probe)
 			}
 		}
-		for range probesPerStep {
+		for range probesPerInterval {
 			p.send(ctx, n%tenantCount, judge.Probes[n/tenantCount%len(judge.Probes)])
 			n++
 			if n%(tenantCount*len(judge.Probes)) == 0 {
-				p.client.CloseIdleConnections() // a listener that is gone keeps its connections for a while
+				// Reconnect, because a removed listener keeps serving its open connections for a while.
+				p.client.CloseIdleConnections()
 			}
 		}
 	}
 }
 
-// sweep sends all probes at once, and returns an error as soon as one is lost.
-func (p *prober) sweep(ctx context.Context) error {
+// sendAllProbes sends every probe for every tenant, without pauses. It returns an error as soon as a request is lost.
+func (p *prober) sendAllProbes(ctx context.Context) error {
 	for _, probe := range judge.Probes {
 		for tenant := range tenantCount {
 			if !p.send(ctx, tenant, probe) {
@@ -78,23 +80,23 @@ func (p *prober) send(ctx context.Context, tenant int, probe judge.Probe) (serve
 	defer p.mu.Unlock()
 	q := p.judge.Request(p.envoy, tenant, probe)
 	a := judge.Answer{Sent: time.Now(), Backend: -1}
-	a.Err = p.ask(ctx, q, &a)
-	return ctx.Err() == nil && p.judge.Answered(p.envoy, q, a)
+	a.Err = p.roundTrip(ctx, q, &a)
+	return ctx.Err() == nil && p.judge.CheckAnswer(p.envoy, q, a)
 }
 
-func (p *prober) ask(ctx context.Context, q judge.Request, a *judge.Answer) error {
-	url := fmt.Sprintf("http://%s:%d", hostOf(q.Tenant), httpPort)
+func (p *prober) roundTrip(ctx context.Context, q judge.Request, a *judge.Answer) error {
+	url := fmt.Sprintf("http://%s:%d", tenantHost(q.Tenant), httpPort)
 	if q.Tenant%2 == 1 {
-		url = fmt.Sprintf("https://%s:%d", hostOf(q.Tenant), httpsPort)
+		url = fmt.Sprintf("https://%s:%d", tenantHost(q.Tenant), httpsPort)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+pathOf(q.Probe.Route()), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+routePath(q.Probe.Route()), nil)
 	if err != nil {
 		return err
 	}
 	switch q.Probe {
-	case judge.Keeper:
+	case judge.ProbeValidUser:
 		req.SetBasicAuth("keeper", password)
-	case judge.Revoked, judge.Candidate:
+	case judge.ProbeRevokedUser, judge.ProbeNextRevoked:
 		req.SetBasicAuth(userName(q.User), password)
 	}
 	resp, err := p.client.Do(req)
@@ -103,7 +105,7 @@ func (p *prober) ask(ctx context.Context, q judge.Request, a *judge.Answer) erro
 	}
 	body, err := io.ReadAll(resp.Body)
 	a.Status = resp.StatusCode
-	_, _ = fmt.Sscan(resp.Header.Get("x-route"), &a.Tenant, &a.Route) // the judge notices what is missing
+	_, _ = fmt.Sscan(resp.Header.Get("x-route"), &a.Tenant, &a.Route) // The judge detects missing values.
 	_, _ = fmt.Sscan(string(body), &a.Backend)
 	a.Version, _ = strconv.Atoi(resp.Header.Get("x-version"))
 	return errors.Join(err, resp.Body.Close())

@@ -18,30 +18,30 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
 
-// notInjected fails a trial in which the harness could not do what it had planned.
-const notInjected judge.Rule = "error of the harness"
+// harnessError is the rule that a trial violates if the test harness itself could not carry out the plan.
+const harnessError judge.Rule = "error of the harness"
 
 // trial is the run of one plan on a rig.
 type trial struct {
 	*rig
-	ctx    context.Context
-	plan   plan
-	random *rand.Rand
-	faults []*fault
-	undo   []func() error // ends the faults, last first
-	ends   []func(time.Time)
-	after  []func() // run once all is well again
+	ctx           context.Context
+	plan          trialPlan
+	random        *rand.Rand
+	faults        []*fault
+	undo          []func() error // functions that end the faults, called in reverse order
+	endExemptions []func(time.Time)
+	afterRecovery []func() // steps to run once the rig is healthy again
 }
 
 // fault is one of the faults of a trial.
 type fault struct {
 	*trial
-	kind    *kind
-	victim  *replica // of a kind that has one
-	leads   bool     // the victim is the leader
-	began   time.Time
-	witness *replica // where status is run; nil = at a replica without a fault
-	finding string
+	kind          *kind
+	victim        *replica // nil if the kind has no victim
+	victimLeads   bool     // the victim is the leader
+	began         time.Time
+	statusReplica *replica // the replica that runs fleetgate status; nil means a replica without a fault
+	finding       string
 }
 
 func (f *fault) victimName() string {
@@ -51,13 +51,13 @@ func (f *fault) victimName() string {
 	return f.victim.name
 }
 
-// abandoned is the value with which must and await leave a trial, as a test's Fatal does.
-type abandoned struct{}
+// abortSignal is the panic value with which must and await abort a trial, as Fatal aborts a test.
+type abortSignal struct{}
 
-// attempt runs a part of a trial, and reports whether it has come to its end.
-func attempt(part func()) (finished bool) {
+// runAbortable runs a part of a trial, and reports whether the part finished without being aborted.
+func runAbortable(part func()) (finished bool) {
 	defer func() {
-		if v := recover(); v != nil && v != (abandoned{}) {
+		if v := recover(); v != nil && v != (abortSignal{}) {
 			panic(v)
 		}
 	}()
@@ -65,33 +65,36 @@ func attempt(part func()) (finished bool) {
 	return true
 }
 
-func (t *trial) fail(rule judge.Rule, place string, err error) {
+func (t *trial) failOnError(rule judge.Rule, place string, err error) {
 	if err != nil {
-		t.judge.Violate(time.Now(), rule, place, "%v", err)
-		panic(abandoned{})
+		t.judge.AddViolation(time.Now(), rule, place, "%v", err)
+		panic(abortSignal{})
 	}
 }
 
-// must abandons the trial if a step of the harness has failed.
-func (t *trial) must(err error) { t.fail(notInjected, "a step", err) }
+// must aborts the trial with a harnessError if err is not nil.
+func (t *trial) must(err error) { t.failOnError(harnessError, "a step", err) }
 
-// await abandons the trial unless Fleetgate makes a check succeed in time. It gives up once another rule is broken.
+// await polls check until it succeeds, and aborts the trial if Fleetgate takes too long. It also aborts as soon as any
+// other rule is violated.
 func (t *trial) await(what string, check func() error) {
-	t.awaitFor(t.limits.heal, judge.NotHealed, what, check)
+	t.awaitWithin(t.limits.heal, judge.NotHealed, what, check)
 }
 
-// confirm abandons the trial unless a check finds the effect of a fault.
-func (t *trial) confirm(what string, check func() error) {
-	t.awaitFor(t.limits.heal, notInjected, what, check)
+// confirmEffect polls check until it observes the effect of a fault, and aborts the trial if that takes too long.
+func (t *trial) confirmEffect(what string, check func() error) {
+	t.awaitWithin(t.limits.heal, harnessError, what, check)
 }
 
-func (t *trial) awaitFor(limit time.Duration, rule judge.Rule, what string, check func() error) {
+func (t *trial) awaitWithin(limit time.Duration, rule judge.Rule, what string, check func() error) {
 	began := time.Now()
 	var last error
-	defer func() { t.log.Info("waited", "for", what, "took", time.Since(began).Round(tick), "because", last) }()
-	t.fail(rule, what, poll(t.ctx, limit, func() error {
-		if t.judge.Broken() {
-			panic(abandoned{})
+	defer func() {
+		t.log.Info("waited", "for", what, "took", time.Since(began).Round(pollInterval), "because", last)
+	}()
+	t.failOnError(rule, what, poll(t.ctx, limit, func() error {
+		if t.judge.HasViolations() {
+			panic(abortSignal{})
 		}
 		err := check()
 		last = cmp.Or(err, last)
@@ -99,7 +102,7 @@ func (t *trial) awaitFor(limit time.Duration, rule judge.Rule, what string, chec
 	}))
 }
 
-// expect returns an error with a message unless a condition holds.
+// expect returns nil if a condition holds, and a formatted error otherwise.
 func expect(holds bool, format string, args ...any) error {
 	if holds {
 		return nil
@@ -107,69 +110,70 @@ func expect(holds bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// untilEnd takes the results of an injection that lasts: the function that ends it, and its error.
-func (t *trial) untilEnd(end func() error, err error) {
+// undoAtEnd registers end to be called when the faults end, and aborts the trial if err is not nil. Its parameters
+// match the results of the functions that inject a lasting fault.
+func (t *trial) undoAtEnd(end func() error, err error) {
 	if end != nil {
 		t.undo = append(t.undo, end)
 	}
 	t.must(err)
 }
 
-// run injects the faults of a plan, ends them, and returns the judgement.
-func (r *rig) run(ctx context.Context, p plan) result.Trial {
+// run injects the faults of a plan, ends them, and returns the trial's result.
+func (r *rig) run(ctx context.Context, p trialPlan) result.Trial {
 	t := &trial{rig: r, ctx: ctx, plan: p, random: rand.New(rand.NewPCG(r.seed, uint64(p.number)))}
-	began, used, counting := time.Now(), readUsage(), false
-	injected := attempt(func() {
-		if !r.trimmed && p.any(func(k *kind) bool { return k.snapshot }) {
+	began, used, counting := time.Now(), readCPUUsage(), false
+	injected := runAbortable(func() {
+		if !r.logsTrimmed && p.hasKind(func(k *kind) bool { return k.needsSnapshot }) {
 			t.trimLogs()
 		}
 		t.chooseVictims()
-		if p.hitsOneCluster() { // what earlier trials have set off must not count
-			t.await("rest", r.churn.calm)
-			r.judge.ForgetWaits()
+		if p.hitsOneCluster() { // Churn caused by earlier trials must not count against this trial.
+			t.await("rest", r.churn.checkSettled)
+			r.judge.ResetLongestWait()
 		}
-		r.churn.take()
+		r.churn.takeCounts()
 		began, counting = time.Now(), true
 		t.inject()
-		t.endure()
+		t.holdFaults()
 	})
 	ended := time.Now()
 	if t.endFaults() && injected {
-		attempt(t.recover)
+		runAbortable(t.awaitRecovery)
 	}
-	out := p.result()
+	out := p.initialResult()
 	if counting {
 		c := t.judgeChurn()
-		out.Leaders, out.Moves, out.Lists = c.Leaders, c.Moves, c.Lists
+		out.Leaders, out.Moves, out.Lists = c.LeaderChanges, c.Moves, c.Lists
 	}
-	v := r.judge.Verdict()
-	out.Cores = math.Round(100*coresSince(used)) / 100
-	out.Lasted, out.Healed = seconds(ended.Sub(began)), seconds(time.Since(ended))
-	out.Wait, out.Requests, out.Lost = seconds(v.Wait), v.Requests, v.Lost
+	v := r.judge.TakeVerdict()
+	out.Cores = math.Round(100*busyCoresSince(used)) / 100
+	out.Lasted, out.Healed = roundedSeconds(ended.Sub(began)), roundedSeconds(time.Since(ended))
+	out.Wait, out.Requests, out.Lost = roundedSeconds(v.LongestWait), v.Requests, v.Lost
 	for _, text := range v.Violations {
-		out.Failures = append(out.Failures, strings.ReplaceAll(text, r.site.dir, ""))
+		out.Failures = append(out.Failures, strings.ReplaceAll(text, r.testbed.dir, ""))
 	}
 	for i, f := range t.faults {
-		out.Faults[i].Leader, out.Faults[i].Finding = f.leads, strings.ReplaceAll(f.finding, r.site.dir, "")
+		out.Faults[i].Leader, out.Faults[i].Finding = f.victimLeads, strings.ReplaceAll(f.finding, r.testbed.dir, "")
 	}
 	return out
 }
 
-// judgeChurn judges and returns what was counted since the first injection.
+// judgeChurn checks and returns the churn that was counted since the first fault was injected.
 func (t *trial) judgeChurn() judge.Churn {
-	c := t.churn.take()
+	c := t.churn.takeCounts()
 	if t.plan.hitsOneCluster() {
-		t.judge.Contained(time.Now(), c, clusterName)
+		t.judge.CheckContained(time.Now(), c, clusterName)
 	}
 	if t.plan.kinds[0].harmless {
-		t.judge.Within(time.Now(), promptly)
-		t.judge.Unmoved(time.Now(), c, clusterName)
+		t.judge.CheckLongestWait(time.Now(), harmlessChangeLimit)
+		t.judge.CheckNoMoves(time.Now(), c, clusterName)
 	}
 	return c
 }
 
-// result returns the part of a trial's result that its plan decides.
-func (p plan) result() result.Trial {
+// initialResult returns a trial result with only the fields that the plan determines.
+func (p trialPlan) initialResult() result.Trial {
 	t := result.Trial{Number: p.number, Replicas: p.replicas}
 	for _, k := range p.kinds {
 		t.Faults = append(t.Faults, result.Fault{Kind: k.name})
@@ -177,76 +181,81 @@ func (p plan) result() result.Trial {
 	return t
 }
 
-func seconds(d time.Duration) float64 { return d.Round(100 * time.Millisecond).Seconds() }
+func roundedSeconds(d time.Duration) float64 { return d.Round(100 * time.Millisecond).Seconds() }
 
-// excuse suspends a rule for Envoys until the faults end.
-func (t *trial) excuse(rule judge.Rule, envoys ...*envoy) {
+// suspendRule suspends a rule for the given Envoys until the faults end.
+func (t *trial) suspendRule(rule judge.Rule, envoys ...*envoy) {
 	for _, e := range envoys {
-		t.ends = append(t.ends, t.judge.Excuse(e.name, rule))
+		t.endExemptions = append(t.endExemptions, t.judge.SuspendRule(e.name, rule))
 	}
 }
 
-// inject begins the faults. After each, it changes all settings of all tenants.
+// inject starts the trial's faults. After each fault, it changes all settings of all tenants.
 func (t *trial) inject() {
 	if t.plan.losesMajority() {
-		t.excuse(judge.Late, t.envoys()...)
+		t.suspendRule(judge.LateChange, t.envoys()...)
 	}
 	for i, f := range t.faults {
 		if i > 0 {
 			pause(t.ctx, t.plan.gap)
 		}
-		for _, x := range f.kind.excuses {
-			t.excuse(x.rule, x.envoys(t.rig)...)
+		for _, x := range f.kind.exemptions {
+			t.suspendRule(x.rule, x.envoys(t.rig)...)
 		}
-		t.log.Info("injecting", "trial", t.plan.number, "kind", f.kind.name, "victim", f.victimName(), "leads", f.leads)
+		t.log.Info("injecting", "trial", t.plan.number, "kind", f.kind.name, "victim", f.victimName(), "leads",
+			f.victimLeads)
 		f.kind.inject(f)
 		f.began = time.Now()
-		t.change(judge.Settings...)
+		t.changeSettings(judge.Settings...)
 	}
 }
 
-func (t *trial) change(settings ...judge.Setting) { t.must(t.tenants.changeAll(t.ctx, settings...)) }
+func (t *trial) changeSettings(settings ...judge.Setting) {
+	t.must(t.tenants.changeAll(t.ctx, settings...))
+}
 
-// awaitChanges waits until all changes so far have reached the Envoys at which they may not be late.
+// awaitChanges waits until all changes so far have reached all Envoys, except where late changes are currently allowed.
 func (t *trial) awaitChanges() {
-	mark := t.judge.Mark()
+	mark := t.judge.NewestVersions()
 	t.await("changes", func() error {
-		lacking := t.judge.Lacking(mark)
+		lacking := t.judge.DescribeMissing(mark)
 		return expect(lacking == "", "%s", lacking)
 	})
 }
 
-// endure lets the faults last until they are judged, and for the planned time.
-func (t *trial) endure() {
+// holdFaults keeps the faults active until the pending changes have arrived, the expected findings have appeared, and
+// the planned time has passed.
+func (t *trial) holdFaults() {
 	t.awaitChanges()
 	for _, f := range t.faults {
-		if f.kind.named != "" {
+		if f.kind.findingPattern != "" {
 			f.awaitFinding()
 		}
 	}
-	for end := t.faults[0].began.Add(t.plan.lasts); time.Now().Before(end) && !t.judge.Broken(); {
+	for end := t.faults[0].began.Add(t.plan.minDuration); time.Now().Before(end) && !t.judge.HasViolations(); {
 		if !pause(t.ctx, min(time.Until(end), 10*time.Second)) {
 			return
 		}
 		if time.Now().Before(end) {
-			t.change(judge.Settings...)
+			t.changeSettings(judge.Settings...)
 		}
 	}
 }
 
-// awaitFinding waits until status names the fault.
+// awaitFinding waits until fleetgate status reports the fault.
 func (f *fault) awaitFinding() {
-	pattern := strings.NewReplacer("POD", f.a.pod, "VICTIM", f.victimName()).Replace(f.kind.named)
-	if f.plan.losesMajority() { // only a leader has the reports of others
-		pattern += "|" + noLeader
+	pattern := strings.NewReplacer("POD", f.a.pod, "VICTIM", f.victimName()).Replace(f.kind.findingPattern)
+	// Without a majority there is no leader, and only a leader has the reports of other replicas.
+	if f.plan.losesMajority() {
+		pattern += "|" + noLeaderPattern
 	}
-	names, at := regexp.MustCompile(pattern), f.witness
+	names, at := regexp.MustCompile(pattern), f.statusReplica
 	if at == nil {
-		at = f.others()[0]
+		at = f.nonVictims()[0]
 	}
-	limit := time.Until(f.began.Add(f.limits.finding + f.kind.detection))
-	f.awaitFor(limit, judge.Unnamed, f.kind.name, func() error {
-		findings, err := f.status(f.ctx, at)
+	limit := time.Until(f.began.Add(f.limits.finding + f.kind.detectionDelay))
+	f.awaitWithin(limit, judge.MissingFinding, f.kind.name, func() error {
+		findings, err := f.statusFindings(f.ctx, at)
 		if err != nil {
 			return err
 		}
@@ -258,49 +267,49 @@ func (f *fault) awaitFinding() {
 	})
 }
 
-// endFaults ends all faults, even if some cannot be ended, and reports whether all were.
+// endFaults tries to end every fault, even after a failure, and reports whether all faults were ended.
 func (t *trial) endFaults() bool {
 	t.log.Info("ending the faults")
 	all := true
 	for _, undo := range slices.Backward(t.undo) {
-		all = attempt(func() { t.must(undo()) }) && all
+		all = runAbortable(func() { t.must(undo()) }) && all
 	}
-	for _, end := range t.ends {
+	for _, end := range t.endExemptions {
 		end(time.Now())
 	}
-	t.undo, t.ends = nil, nil
+	t.undo, t.endExemptions = nil, nil
 	return all
 }
 
-// recover waits until all is well, and judges what has remained.
-func (t *trial) recover() {
-	defer t.endFaults() // those that the later steps inject
-	t.awaitWell()
-	if len(t.after) > 0 {
-		for _, step := range t.after {
+// awaitRecovery waits until the rig is healthy again, and then checks that the faults have left no damage.
+func (t *trial) awaitRecovery() {
+	defer t.endFaults() // The afterRecovery steps may inject more faults.
+	t.awaitHealthy()
+	if len(t.afterRecovery) > 0 {
+		for _, step := range t.afterRecovery {
 			step()
 		}
-		t.awaitWell()
+		t.awaitHealthy()
 	}
 	for _, e := range t.envoys() {
-		t.fail(judge.Lost, "Envoy "+e.name, e.sweep(t.ctx))
+		t.failOnError(judge.RequestLost, "Envoy "+e.name, e.sendAllProbes(t.ctx))
 	}
 	t.await("the history", func() error { return t.judgeHistory(t.ctx) })
 }
 
-func (t *trial) awaitWell() {
+func (t *trial) awaitHealthy() {
 	t.awaitReady(t.replicas...)
-	t.change(judge.Route)
+	t.changeSettings(judge.Route)
 	t.awaitChanges()
-	t.await("the group", func() error { return t.well(t.ctx) })
+	t.await("the group", func() error { return t.checkHealthy(t.ctx) })
 }
 
 func (t *trial) awaitReady(replicas ...*replica) {
-	t.await("readiness", func() error { return allReady(t.ctx, replicas) })
+	t.await("readiness", func() error { return checkAllReady(t.ctx, replicas) })
 }
 
-// each calls a function for some replicas, and abandons the trial if it fails.
-func (t *trial) each(replicas []*replica, do func(*replica) error) {
+// forEachReplica calls do for each of the given replicas, and aborts the trial if any call fails.
+func (t *trial) forEachReplica(replicas []*replica, do func(*replica) error) {
 	var err error
 	for _, p := range replicas {
 		err = errors.Join(err, do(p))

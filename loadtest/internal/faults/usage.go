@@ -8,21 +8,22 @@ import (
 	"runtime"
 )
 
-// usage is the time that the computer's processors have spent since its start, in ticks.
-type usage struct{ busy, all float64 }
+// cpuUsage is the time that the computer's CPUs have spent since boot, in ticks.
+type cpuUsage struct{ busy, total float64 }
 
-// readUsage returns the zero value if the kernel does not tell.
-func readUsage() usage {
+// readCPUUsage returns the current CPU counters, or the zero value if /proc/stat cannot be read.
+func readCPUUsage() cpuUsage {
 	text, _ := os.ReadFile("/proc/stat")
 	var user, nice, system, idle, waiting, hard, soft, stolen float64
 	_, _ = fmt.Sscanf(string(text), "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &waiting, &hard, &soft,
 		&stolen)
 	busy := user + nice + system + hard + soft + stolen
-	return usage{busy, busy + idle + waiting}
+	return cpuUsage{busy, busy + idle + waiting}
 }
 
-// coresSince returns the mean number of cores that were busy since an earlier reading, with any work.
-func coresSince(before usage) float64 {
-	now := readUsage()
-	return float64(runtime.NumCPU()) * (now.busy - before.busy) / max(1, now.all-before.all)
+// busyCoresSince returns the mean number of busy cores since an earlier reading. It counts all processes on the
+// computer.
+func busyCoresSince(before cpuUsage) float64 {
+	now := readCPUUsage()
+	return float64(runtime.NumCPU()) * (now.busy - before.busy) / max(1, now.total-before.total)
 }

@@ -8,53 +8,55 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// role is what the victim of a fault must be.
-type role int
+// victimRole is the role that a replica must have to be the victim of a fault.
+type victimRole int
 
 const (
-	anyVoter  role = iota
-	theLeader      // whatever the plan says
-	anOwner        // of a tenant, in a group that is too large for all replicas to read the member cluster
-	nonVoter
+	roleVoter  victimRole = iota
+	roleLeader            // the leader, regardless of trialPlan.leaderFault
+	roleOwner             // the owner of a tenant's shard, in a group so large that only some replicas read the cluster
+	roleNonVoter
 )
 
-// chooseVictims gives each fault another replica, those with an Envoy first, and makes the planned one the leader.
+// chooseVictims assigns a different replica to each fault, preferring replicas that an Envoy is connected to. It then
+// transfers leadership as the plan requires.
 func (t *trial) chooseVictims() {
 	others := slices.Clone(t.replicas)
 	t.random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	order := slices.Concat(t.a.serversWith(t.ctx, "rq_active"), t.b.serversWith(t.ctx, "rq_active"), others)
+	order := slices.Concat(t.a.serversWithCounter(t.ctx, "rq_active"), t.b.serversWithCounter(t.ctx, "rq_active"), others)
 	for _, k := range t.plan.kinds {
 		f := &fault{trial: t, kind: k}
-		if k.victim == anOwner && len(t.replicas) > 3 {
-			f.victim = t.owners()[0]
+		if k.victim == roleOwner && len(t.replicas) > 3 {
+			f.victim = t.tenantOwners()[0]
 		}
 		t.faults = append(t.faults, f)
 	}
 	free := func(votes bool) []*replica {
 		return slices.DeleteFunc(slices.Clone(order), func(p *replica) bool {
-			return p.votes != votes || !slices.Contains(t.others(), p)
+			return p.isVoter != votes || !slices.Contains(t.nonVictims(), p)
 		})
 	}
 	var leader *replica
 	for i, f := range t.faults {
-		if f.kind.target != onReplica && f.kind.target != onGroup {
+		if f.kind.target != targetReplica && f.kind.target != targetGroup {
 			continue
 		}
 		if f.victim == nil {
-			f.victim = free(f.kind.victim != nonVoter)[0]
+			f.victim = free(f.kind.victim != roleNonVoter)[0]
 		}
-		f.leads = f.kind.victim == theLeader || i == t.plan.leader && !f.kind.follower && f.victim.votes
-		if f.leads {
+		f.victimLeads = f.kind.victim == roleLeader || i == t.plan.leaderFault && !f.kind.followerOnly && f.victim.isVoter
+		if f.victimLeads {
 			leader = f.victim
 		}
 	}
 	t.awaitLeader(leader, free(true))
 }
 
-// awaitLeader waits until a replica leads. If that is nil, any of the spared ones will do.
+// awaitLeader makes the given replica the leader, and waits until it leads. If leader is nil, any replica in spared may
+// lead.
 func (t *trial) awaitLeader(leader *replica, spared []*replica) {
 	t.await("a leader", func() error {
-		now, err := t.leader(t.ctx, spared[0])
+		now, err := t.findLeader(t.ctx, spared[0])
 		if leader == nil && slices.Contains(spared, now) {
 			return nil
 		} else if leader == nil && err == nil {
@@ -63,38 +65,38 @@ func (t *trial) awaitLeader(leader *replica, spared []*replica) {
 		if leader == nil {
 			return err
 		}
-		return t.lead(t.ctx, leader)
+		return t.makeLeader(t.ctx, leader)
 	})
 }
 
-// others returns the replicas that are not the victim of any fault.
-func (t *trial) others() []*replica {
+// nonVictims returns the replicas that are not the victim of any fault.
+func (t *trial) nonVictims() []*replica {
 	return slices.DeleteFunc(slices.Clone(t.replicas), func(p *replica) bool {
 		return slices.ContainsFunc(t.faults, func(f *fault) bool { return f.victim == p })
 	})
 }
 
-func (t *trial) awaitView(ask *replica) (v api.View) {
+func (t *trial) awaitView(observer *replica) (v api.View) {
 	t.await("a view", func() (err error) {
-		v, err = ask.view(t.ctx)
+		v, err = observer.getView(t.ctx)
 		return err
 	})
 	return v
 }
 
-// owners returns the replicas that compile a tenant, of which there is at least one.
-func (t *trial) owners() (found []*replica) {
+// tenantOwners waits until at least one replica owns a tenant's shard, and returns all replicas that own one.
+func (t *trial) tenantOwners() (found []*replica) {
 	t.await("an owner", func() error {
-		v, err := t.replicas[0].view(t.ctx)
+		v, err := t.replicas[0].getView(t.ctx)
 		found = slices.DeleteFunc(slices.Clone(t.replicas), func(p *replica) bool { return len(t.tenantsOf(v, p)) == 0 })
 		return expect(len(found) > 0, "no tenant has one (%v)", err)
 	})
 	return found
 }
 
-// tenantShards returns the shards that have a tenant of the rig.
+// tenantShards returns the shards that contain a tenant of the rig.
 func (r *rig) tenantShards(v api.View) []api.Shard {
-	// The view lists no namespaces, as it omits what is live.
+	// The view was requested with omitlive, so it lists no namespaces.
 	v.Clusters = []api.MemberCluster{{Name: clusterName, Namespaces: r.tenants.namespaces}}
 	return slices.DeleteFunc(v.ListShards(), func(s api.Shard) bool { return len(s.Namespaces) == 0 })
 }
@@ -102,7 +104,7 @@ func (r *rig) tenantShards(v api.View) []api.Shard {
 // tenantsOf returns the namespaces of the rig's tenants that a replica compiles.
 func (r *rig) tenantsOf(v api.View, p *replica) (names []string) {
 	for _, s := range r.tenantShards(v) {
-		if s.Owner == idOf(v, p) {
+		if s.Owner == replicaID(v, p) {
 			names = append(names, s.Namespaces...)
 		}
 	}

@@ -15,31 +15,32 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-func allReady(ctx context.Context, replicas []*replica) error {
+func checkAllReady(ctx context.Context, replicas []*replica) error {
 	for _, p := range replicas {
-		if err := p.ready(ctx); err != nil {
+		if err := p.checkReady(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// well returns an error unless all replicas are ready and have the same state, and status finds nothing.
-func (r *rig) well(ctx context.Context) error {
-	if err := allReady(ctx, append(slices.Clip(r.replicas), r.edge)); err != nil {
+// checkHealthy returns an error unless all replicas are ready and have the same state, and fleetgate status reports no
+// findings.
+func (r *rig) checkHealthy(ctx context.Context) error {
+	if err := checkAllReady(ctx, append(slices.Clip(r.replicas), r.edge)); err != nil {
 		return err
 	}
-	if err := errors.Join(r.sameState(ctx), r.rightVotes(ctx)); err != nil {
+	if err := errors.Join(r.checkSameState(ctx), r.checkNonVoters(ctx)); err != nil {
 		return err
 	}
-	findings, err := r.status(ctx, r.replicas[0])
+	findings, err := r.statusFindings(ctx, r.replicas[0])
 	if err != nil {
 		return err
 	}
 	// A crash is still reported for a while after Envoy has restarted.
 	findings = slices.DeleteFunc(findings, func(finding string) bool {
 		return envoyFailure.MatchString(finding) &&
-			slices.ContainsFunc(r.struck, func(pod string) bool { return strings.Contains(finding, pod) })
+			slices.ContainsFunc(r.crashedPods, func(pod string) bool { return strings.Contains(finding, pod) })
 	})
 	if len(findings) > 0 {
 		return fmt.Errorf("status finds %.400q", findings)
@@ -47,10 +48,10 @@ func (r *rig) well(ctx context.Context) error {
 	return nil
 }
 
-func (r *rig) sameState(ctx context.Context) error {
+func (r *rig) checkSameState(ctx context.Context) error {
 	states := make([]api.StoreHash, len(r.replicas))
 	for i, p := range r.replicas {
-		if err := p.call(ctx, "/v1/hash", nil, &states[i]); err != nil {
+		if err := p.callAdmin(ctx, "/v1/hash", nil, &states[i]); err != nil {
 			return err
 		}
 	}
@@ -60,19 +61,19 @@ func (r *rig) sameState(ctx context.Context) error {
 	return nil
 }
 
-// rightVotes returns an error unless the replicas that are meant to work without a vote do so.
-func (r *rig) rightVotes(ctx context.Context) error {
+// checkNonVoters returns an error unless the group has the intended number of non-voting replicas.
+func (r *rig) checkNonVoters(ctx context.Context) error {
 	want := len(r.replicas) - len(r.voters())
 	if want == 0 {
 		return nil
 	}
-	v, err := r.replicas[0].view(ctx)
+	v, err := r.replicas[0].getView(ctx)
 	without := slices.DeleteFunc(v.Replicas, func(p api.Replica) bool { return p.Role != "Nonvoter" })
 	return expect(len(without) == want, "%d replicas have no vote, want %d (%v)", len(without), want, err)
 }
 
-// fleetgate runs a command beside a replica, as kubectl exec does.
-func (r *rig) fleetgate(ctx context.Context, at *replica, args ...string) ([]byte, error) {
+// runFleetgate runs a fleetgate command on a replica's host, as kubectl exec would.
+func (r *rig) runFleetgate(ctx context.Context, at *replica, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.limits.heal)
 	defer cancel()
 	out, messages, err := at.Host.Run(ctx, append([]string{r.program}, args...)...)
@@ -82,9 +83,9 @@ func (r *rig) fleetgate(ctx context.Context, at *replica, args ...string) ([]byt
 	return out, nil
 }
 
-// status returns the findings of `fleetgate status`. It returns an error if the command itself has failed.
-func (r *rig) status(ctx context.Context, at *replica) ([]string, error) {
-	out, err := r.fleetgate(ctx, at, "status", "--server", adminAddress, "-o", "json")
+// statusFindings returns the findings of `fleetgate status`. It returns an error if the command itself has failed.
+func (r *rig) statusFindings(ctx context.Context, at *replica) ([]string, error) {
+	out, err := r.runFleetgate(ctx, at, "status", "--server", adminAddress, "-o", "json")
 	var s api.Status
 	if json.Unmarshal(out, &s) != nil || (err == nil) != (len(s.Findings) == 0) {
 		return nil, fmt.Errorf("status and its exit code say nothing, or differ (%v)", err)
@@ -92,43 +93,44 @@ func (r *rig) status(ctx context.Context, at *replica) ([]string, error) {
 	return s.Findings, nil
 }
 
-// judgeHistory judges the newest entries of the history, which are more than a trial makes.
+// judgeHistory checks the newest entries of the group's change history. It reads more entries than one trial creates.
 func (r *rig) judgeHistory(ctx context.Context) error {
 	var history []api.Change
-	if err := r.replicas[0].call(ctx, "/v1/history?limit=200", nil, &history); err != nil {
+	if err := r.replicas[0].callAdmin(ctx, "/v1/history?limit=200", nil, &history); err != nil {
 		return err
 	}
-	r.judge.History(time.Now(), history, r.tenants.namespaces)
+	r.judge.CheckHistory(time.Now(), history, r.tenants.namespaces)
 	return nil
 }
 
-// leader returns the replica that leads, as another one knows it.
-func (r *rig) leader(ctx context.Context, ask *replica) (*replica, error) {
-	v, err := ask.view(ctx)
+// findLeader returns the replica that observer considers the leader.
+func (r *rig) findLeader(ctx context.Context, observer *replica) (*replica, error) {
+	v, err := observer.getView(ctx)
 	for _, p := range r.replicas {
-		if idOf(v, p) == v.Leader && v.Leader != "" {
+		if replicaID(v, p) == v.Leader && v.Leader != "" {
 			return p, nil
 		}
 	}
-	return nil, fmt.Errorf("%s knows no leader (%v)", ask.name, err)
+	return nil, fmt.Errorf("%s knows no leader (%v)", observer.name, err)
 }
 
-// idOf returns a replica's ID in the group.
-func idOf(v api.View, p *replica) string {
+// replicaID returns a replica's ID in the group.
+func replicaID(v api.View, p *replica) string {
 	for _, member := range v.Replicas {
-		if member.Raft == p.Host.At(raftPort) {
+		if member.Raft == p.Host.Addr(raftPort) {
 			return member.ID
 		}
 	}
 	return ""
 }
 
-// lead makes a replica the leader. It returns an error until that has happened.
-func (r *rig) lead(ctx context.Context, p *replica) error {
-	v, err := p.view(ctx)
-	if err != nil || v.Leader == idOf(v, p) && v.Leader != "" {
+// makeLeader returns nil if p is the leader. Otherwise it requests a leadership transfer to p and returns an error, so
+// that callers can poll it.
+func (r *rig) makeLeader(ctx context.Context, p *replica) error {
+	v, err := p.getView(ctx)
+	if err != nil || v.Leader == replicaID(v, p) && v.Leader != "" {
 		return err
 	}
-	err = p.call(ctx, "/v1/replicas/transfer", api.TransferRequest{Replica: idOf(v, p)}, nil)
+	err = p.callAdmin(ctx, "/v1/replicas/transfer", api.TransferRequest{Replica: replicaID(v, p)}, nil)
 	return fmt.Errorf("%s does not lead (%v)", p.name, err)
 }

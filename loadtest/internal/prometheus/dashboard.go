@@ -15,9 +15,10 @@ import (
 
 // DashboardQuery is a query of a Grafana dashboard, with its variables replaced.
 type DashboardQuery struct {
-	Of   string // the dashboard, and the panel or variable
-	Expr string
-	// Labels are those that the results need: the ones in a panel's legend, or the one that a variable lists.
+	Source string // the titles of the dashboard and of the panel or variable
+	Expr   string
+	// Labels lists the labels that the results must have: the labels in a panel's legend, or the label whose values a
+	// variable lists.
 	Labels []string
 }
 
@@ -32,17 +33,17 @@ type dashboard struct {
 type panel struct {
 	Title   string
 	Targets []struct{ Expr, LegendFormat string }
-	Panels  []panel // of a collapsed row
+	Panels  []panel // the panels inside a collapsed row
 }
 
 var (
-	labelValues = regexp.MustCompile(`^label_values\((.*), (\w+)\)$`)
-	legendLabel = regexp.MustCompile(`\{\{(\w+)\}\}`)
-	variable    = regexp.MustCompile(`\$\w+`)
+	labelValuesPattern = regexp.MustCompile(`^label_values\((.*), (\w+)\)$`)
+	legendLabelPattern = regexp.MustCompile(`\{\{(\w+)\}\}`)
+	variablePattern    = regexp.MustCompile(`\$\w+`)
 )
 
-// DashboardQueries returns the queries of all panels and variables in the JSON of a dashboard. A variable has its value
-// in chosen, or else that for "All".
+// DashboardQueries returns the queries of all panels and variables in the JSON of a dashboard. It replaces each
+// variable with its value in chosen, or else with the variable's "All" value.
 func DashboardQueries(text []byte, chosen map[string]string) ([]DashboardQuery, error) {
 	var d dashboard
 	if err := json.Unmarshal(text, &d); err != nil {
@@ -53,23 +54,23 @@ func DashboardQueries(text []byte, chosen map[string]string) ([]DashboardQuery, 
 		if v.Type != "query" {
 			continue
 		}
-		m := labelValues.FindStringSubmatch(v.Query)
+		m := labelValuesPattern.FindStringSubmatch(v.Query)
 		if m == nil {
 			return nil, fmt.Errorf("%s: variable %s does not use label_values", d.Title, v.Name)
 		}
-		queries = append(queries, DashboardQuery{Of: d.Title + ": $" + v.Name, Expr: m[1], Labels: m[2:]})
+		queries = append(queries, DashboardQuery{Source: d.Title + ": $" + v.Name, Expr: m[1], Labels: m[2:]})
 		values["$"+v.Name] = v.AllValue
 		if chosen[v.Name] != "" {
 			values["$"+v.Name] = chosen[v.Name]
 		}
 	}
 	for i, q := range queries {
-		for _, name := range variable.FindAllString(q.Expr, -1) {
+		for _, name := range variablePattern.FindAllString(q.Expr, -1) {
 			if values[name] == "" {
-				return nil, fmt.Errorf("%s: there is no variable %s", q.Of, name)
+				return nil, fmt.Errorf("%s: there is no variable %s", q.Source, name)
 			}
 		}
-		queries[i].Expr = variable.ReplaceAllStringFunc(q.Expr, func(name string) string { return values[name] })
+		queries[i].Expr = variablePattern.ReplaceAllStringFunc(q.Expr, func(name string) string { return values[name] })
 	}
 	return queries, nil
 }
@@ -77,8 +78,8 @@ func DashboardQueries(text []byte, chosen map[string]string) ([]DashboardQuery, 
 func queriesOf(title string, panels []panel) (out []DashboardQuery) {
 	for _, p := range panels {
 		for _, target := range p.Targets {
-			q := DashboardQuery{Of: title + ": " + p.Title, Expr: target.Expr}
-			for _, label := range legendLabel.FindAllString(target.LegendFormat, -1) {
+			q := DashboardQuery{Source: title + ": " + p.Title, Expr: target.Expr}
+			for _, label := range legendLabelPattern.FindAllString(target.LegendFormat, -1) {
 				q.Labels = append(q.Labels, strings.Trim(label, "{}"))
 			}
 			out = append(out, q)
@@ -88,11 +89,11 @@ func queriesOf(title string, panels []panel) (out []DashboardQuery) {
 	return out
 }
 
-// Shows returns an error unless a query has a result that is a number, and has all the labels of the query.
-func (s *Server) Shows(q DashboardQuery) error {
+// CheckHasData returns an error unless a query returns at least one sample that is not NaN and has all of q.Labels.
+func (s *Server) CheckHasData(q DashboardQuery) error {
 	samples, err := s.Query(q.Expr)
 	if err != nil {
-		return fmt.Errorf("%s: %s: %w", q.Of, q.Expr, err)
+		return fmt.Errorf("%s: %s: %w", q.Source, q.Expr, err)
 	}
 	for _, sample := range samples {
 		lacks := func(label string) bool { return sample.Metric[model.LabelName(label)] == "" }
@@ -100,5 +101,5 @@ func (s *Server) Shows(q DashboardQuery) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s: %s has no number with the labels %q among %v", q.Of, q.Expr, q.Labels, samples)
+	return fmt.Errorf("%s: %s has no number with the labels %q among %v", q.Source, q.Expr, q.Labels, samples)
 }

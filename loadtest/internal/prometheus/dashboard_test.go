@@ -45,12 +45,12 @@ func TestDashboardsUseKnownMetrics(t *testing.T) {
 		}
 		for _, q := range append(queries, annotations(t, file)...) {
 			if _, err := s.Query(q.Expr); err != nil {
-				t.Errorf("%s: %v", q.Of, err)
+				t.Errorf("%s: %v", q.Source, err)
 			}
 			for _, name := range metric.FindAllString(q.Expr, -1) {
 				histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
 				if !strings.Contains(manual, "| `"+name+"` |") && !strings.Contains(manual, "| `"+histogram+"` |") {
-					t.Errorf("%s: the manual has no metric %s", q.Of, name)
+					t.Errorf("%s: the manual has no metric %s", q.Source, name)
 				}
 			}
 		}
@@ -61,7 +61,7 @@ func TestShowsNeedsANumberWithItsLabels(t *testing.T) {
 	s := Start(t, "")
 	const labelled = `label_replace(vector(0), "pod", "a", "", "")`
 	for expr, want := range map[string]bool{labelled: true, labelled + " / 0": false, "vector(1)": false, "up": false} {
-		if err := s.Shows(DashboardQuery{Expr: expr, Labels: []string{"pod"}}); (err == nil) != want {
+		if err := s.CheckHasData(DashboardQuery{Expr: expr, Labels: []string{"pod"}}); (err == nil) != want {
 			t.Errorf("%s: %v", expr, err)
 		}
 	}

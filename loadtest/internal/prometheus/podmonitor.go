@@ -9,7 +9,7 @@ import (
 	"regexp"
 )
 
-// podMonitor has the fields of a PodMonitor's spec that Scrapes understands.
+// podMonitor has the fields of a PodMonitor's spec that ScrapeConfigs supports.
 type podMonitor struct {
 	Selector            struct{ MatchLabels map[string]string }
 	NamespaceSelector   struct{ Any bool }
@@ -19,9 +19,9 @@ type podMonitor struct {
 type endpoint struct {
 	Port, Path, Scheme, Interval string
 	Params                       map[string][]string
-	Authorization                *struct{ Credentials reference }
+	Authorization                *struct{ Credentials keyRef }
 	TLSConfig                    *struct {
-		CA         struct{ ConfigMap reference }
+		CA         struct{ ConfigMap keyRef }
 		ServerName string
 	}
 	Relabelings []struct {
@@ -30,22 +30,22 @@ type endpoint struct {
 	}
 }
 
-// reference names an entry of a Secret or ConfigMap in the namespace of the PodMonitor.
-type reference struct{ Name, Key string }
+// keyRef names an entry of a Secret or ConfigMap in the namespace of the PodMonitor.
+type keyRef struct{ Name, Key string }
 
 // Cluster is a cluster with PodMonitors.
 type Cluster struct {
 	Name       string
-	Kubeconfig string // with which Prometheus discovers pods
-	// File returns the path of a file with an entry of a "secret" or "configmap".
+	Kubeconfig string // the kubeconfig file that Prometheus uses to discover pods
+	// File returns the path of a file that holds one entry of a Secret or ConfigMap. kind is "secret" or "configmap".
 	File func(kind, namespace, name, key string) string
 }
 
 type object = map[string]any
 
-// Scrapes returns the scrape_configs for the JSON of a PodMonitor's spec, which select, reach and label targets as
-// those of the Prometheus Operator do. A field that it does not know is an error.
-func (c Cluster) Scrapes(namespace, name string, spec []byte) (configs []any, err error) {
+// ScrapeConfigs converts the JSON of a PodMonitor's spec to scrape_configs that select, reach and label targets as the
+// Prometheus Operator would. An unknown field in the spec is an error.
+func (c Cluster) ScrapeConfigs(namespace, name string, spec []byte) (configs []any, err error) {
 	var m podMonitor
 	decoder := json.NewDecoder(bytes.NewReader(spec))
 	decoder.DisallowUnknownFields()
@@ -75,7 +75,7 @@ func (c Cluster) Scrapes(namespace, name string, spec []byte) (configs []any, er
 	return configs, nil
 }
 
-var notInLabelNames = regexp.MustCompile(`\W`)
+var invalidLabelChars = regexp.MustCompile(`\W`)
 
 func (m podMonitor) relabelings(job string, e endpoint) []any {
 	const pod = "__meta_kubernetes_pod_"
@@ -84,7 +84,7 @@ func (m podMonitor) relabelings(job string, e endpoint) []any {
 	}
 	out := []any{filter("drop", "phase", "Failed|Succeeded"), filter("keep", "container_port_name", e.Port)}
 	for label, value := range m.Selector.MatchLabels {
-		out = append(out, filter("keep", "label_"+notInLabelNames.ReplaceAllString(label, "_"), value))
+		out = append(out, filter("keep", "label_"+invalidLabelChars.ReplaceAllString(label, "_"), value))
 	}
 	out = append(out,
 		object{"target_label": "namespace", "source_labels": []string{"__meta_kubernetes_namespace"}},

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package prometheus runs the real Prometheus and promtool in tests. It fetches them if `make tools` has not.
+// Package prometheus runs the real Prometheus and promtool in tests. It downloads them unless `make tools` already has.
 package prometheus
 
 import (
@@ -22,22 +22,23 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
-// patience is how long Start and Await wait.
-const patience = 2 * time.Minute
+// waitTimeout is how long Start and Await wait.
+const waitTimeout = 2 * time.Minute
 
-// Promtool returns the path of promtool: the one on PATH, or else the pinned one.
+// Promtool returns the path of promtool. It prefers a promtool on PATH, and otherwise uses the pinned version.
 func Promtool(t testing.TB) string {
 	t.Helper()
 	if path, err := exec.LookPath("promtool"); err == nil {
 		return path
 	}
-	return fetch(t, "promtool", "2.42.0")
+	return fetchProgram(t, "promtool", "2.42.0")
 }
 
-// fetch returns the path of a program in .cache, where the Makefile puts it too.
-func fetch(t testing.TB, name, version string) string {
+// fetchProgram returns the path of a program in .cache, and downloads it first if necessary. The Makefile uses the same
+// path.
+func fetchProgram(t testing.TB, name, version string) string {
 	t.Helper()
-	root := repository(t)
+	root := repositoryRoot(t)
 	path := filepath.Join(root, ".cache", name+"-"+version, name)
 	if _, err := os.Stat(path); err == nil {
 		return path
@@ -50,8 +51,8 @@ func fetch(t testing.TB, name, version string) string {
 	return path
 }
 
-// repository returns the nearest directory with a go.mod, from the working directory upwards.
-func repository(t testing.TB) string {
+// repositoryRoot returns the nearest directory with a go.mod, from the working directory upwards.
+func repositoryRoot(t testing.TB) string {
 	t.Helper()
 	dir, err := os.Getwd()
 	if err != nil {
@@ -68,9 +69,9 @@ func repository(t testing.TB) string {
 
 // Server is a running Prometheus.
 type Server struct {
-	URL    string // without a trailing slash
-	log    string // the file of its output
-	client *http.Client
+	URL     string // without a trailing slash
+	logFile string // the file that receives Prometheus's output
+	client  *http.Client
 }
 
 // runner runs a command until it ends or ctx is cancelled.
@@ -99,17 +100,17 @@ func StartIn(t testing.TB, r *rig.Rig, config string) *Server {
 func start(t testing.TB, config string, transport *http.Transport, run runner) *Server {
 	t.Helper()
 	dir, address := t.TempDir(), freeport.Address(t)
-	s := &Server{URL: "http://" + address, log: filepath.Join(dir, "log"),
-		client: &http.Client{Transport: transport, Timeout: patience}}
+	s := &Server{URL: "http://" + address, logFile: filepath.Join(dir, "log"),
+		client: &http.Client{Transport: transport, Timeout: waitTimeout}}
 	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	log, err := os.Create(s.log)
+	log, err := os.Create(s.logFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := rig.Command{Args: []string{fetch(t, "prometheus", "2.34.0"), "--web.listen-address=" + address}, Dir: dir,
-		Stdout: log, Stderr: log}
+	cmd := rig.Command{Args: []string{fetchProgram(t, "prometheus", "2.34.0"), "--web.listen-address=" + address},
+		Dir: dir, Stdout: log, Stderr: log}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -123,7 +124,7 @@ func start(t testing.TB, config string, transport *http.Transport, run runner) *
 
 func (s *Server) awaitStart(t testing.TB, ended <-chan struct{}) {
 	t.Helper()
-	for deadline := time.After(patience); ; {
+	for deadline := time.After(waitTimeout); ; {
 		if _, err := s.Query("1"); err == nil {
 			return
 		}
@@ -131,7 +132,7 @@ func (s *Server) awaitStart(t testing.TB, ended <-chan struct{}) {
 		case <-ended:
 			t.Fatalf("Prometheus ended:\n%s", s.Log())
 		case <-deadline:
-			t.Fatalf("Prometheus did not start within %v:\n%s", patience, s.Log())
+			t.Fatalf("Prometheus did not start within %v:\n%s", waitTimeout, s.Log())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -139,14 +140,14 @@ func (s *Server) awaitStart(t testing.TB, ended <-chan struct{}) {
 
 // Log returns what Prometheus has logged.
 func (s *Server) Log() string {
-	text, err := os.ReadFile(s.log)
+	text, err := os.ReadFile(s.logFile)
 	if err != nil {
 		return err.Error()
 	}
 	return string(text)
 }
 
-// Get decodes the field "data" of an answer of the HTTP API, such as that to "targets" or "alerts".
+// Get calls an endpoint of the HTTP API, such as "targets" or "alerts", and decodes the "data" field of the response.
 func (s *Server) Get(path string, data any) error {
 	resp, err := s.client.Get(s.URL + "/api/v1/" + path)
 	if err != nil {
@@ -185,10 +186,10 @@ func (s *Server) Query(expr string) (model.Vector, error) {
 	return samples, err
 }
 
-// Await returns the samples of an expression once it has some. If it has none in time, the test fails.
+// Await polls an expression until it returns samples, and returns them. It fails the test after waitTimeout.
 func (s *Server) Await(t testing.TB, expr string) model.Vector {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
 		samples, err := s.Query(expr)
 		if err != nil {
 			t.Fatalf("%s: %v", expr, err)
@@ -197,12 +198,12 @@ func (s *Server) Await(t testing.TB, expr string) model.Vector {
 			return samples
 		}
 	}
-	t.Fatalf("no data within %v: %s\ntargets:\n%s", patience, expr, s.Targets())
+	t.Fatalf("no data within %v: %s\ntargets:\n%s", waitTimeout, expr, s.DescribeTargets())
 	return nil
 }
 
-// Targets describes the health of each target, one on a line.
-func (s *Server) Targets() (text string) {
+// DescribeTargets describes the health of each scrape target, one per line.
+func (s *Server) DescribeTargets() (text string) {
 	var data struct {
 		ActiveTargets []struct{ ScrapePool, ScrapeURL, Health, LastError string }
 	}

@@ -10,27 +10,27 @@ import (
 	"testing"
 )
 
-// waits matches the field "for" of the rules.
-var waits = regexp.MustCompile(`(?m)^( +for:) \w+$`)
+// forFieldPattern matches the "for" field of an alerting rule.
+var forFieldPattern = regexp.MustCompile(`(?m)^( +for:) \w+$`)
 
-// ImpatientRules returns a file with the chart's alerting rules, in which each fires once its expression has held for
-// the given time, such as "5s". The expressions are unchanged.
-func ImpatientRules(t testing.TB, wait string) (file string) {
+// FastFiringRules writes a copy of the chart's alerting rules in which every "for" field is set to wait, such as "5s",
+// and returns the file's path. The expressions are unchanged.
+func FastFiringRules(t testing.TB, wait string) (file string) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(repository(t), "deploy", "chart", "alerts.yaml"))
+	text, err := os.ReadFile(filepath.Join(repositoryRoot(t), "deploy", "chart", "alerts.yaml"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	file = filepath.Join(t.TempDir(), "alerts.yaml")
-	if err := os.WriteFile(file, waits.ReplaceAll(text, []byte("$1 "+wait)), 0o600); err != nil {
+	if err := os.WriteFile(file, forFieldPattern.ReplaceAll(text, []byte("$1 "+wait)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return file
 }
 
-// Fired returns the names of the alerts that have fired within a period such as "1h", sorted. The test fails if there
-// is no rule, or if one could not be evaluated.
-func (s *Server) Fired(t testing.TB, period string) (names []string) {
+// FiredAlerts returns the sorted names of the alerts that have fired within a period such as "1h". It fails the test if
+// Prometheus has no rules, or could not evaluate a rule.
+func (s *Server) FiredAlerts(t testing.TB, period string) (names []string) {
 	t.Helper()
 	var data struct {
 		Groups []struct {

@@ -12,8 +12,9 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// incompatible returns the changes since a release's declarations that break a program that imports them.
-func (m *module) incompatible(declarations []byte) ([]string, error) {
+// incompatibleChanges compares the module with the Go declarations of a release, and returns the changes that would
+// break an importing program.
+func (m *module) incompatibleChanges(declarations []byte) ([]string, error) {
 	old := &releasedPackages{module: m, source: map[string][]byte{}, checked: map[string]*types.Package{}}
 	for _, f := range txtar.Parse(declarations).Files {
 		old.source[modulePath+f.Name] = f.Data
@@ -21,7 +22,7 @@ func (m *module) incompatible(declarations []byte) ([]string, error) {
 	var changes []string
 	for path := range old.source {
 		short := strings.TrimPrefix(path, modulePath)
-		if !slices.Contains(m.public, short) {
+		if !slices.Contains(m.publicPackages, short) {
 			changes = append(changes, "go "+short+" package: removed")
 			continue
 		}
@@ -34,7 +35,7 @@ func (m *module) incompatible(declarations []byte) ([]string, error) {
 			return nil, err
 		}
 		for _, c := range apidiff.Changes(before, now).Changes {
-			// A struct may get any field, also one that ends its use with ==.
+			// A struct may gain any field, even a field that makes it incomparable.
 			if !c.Compatible && !strings.HasSuffix(c.Message, "old is comparable, new is not") {
 				changes = append(changes, "go "+short+" "+strings.ReplaceAll(c.Message, modulePath, ""))
 			}
@@ -43,7 +44,8 @@ func (m *module) incompatible(declarations []byte) ([]string, error) {
 	return changes, nil
 }
 
-// releasedPackages imports the packages of a release from its declarations, and all others from today's module.
+// releasedPackages imports Fleetgate's public packages from the declarations of a release, and all other packages from
+// the current module.
 type releasedPackages struct {
 	module  *module
 	source  map[string][]byte

@@ -13,27 +13,30 @@ import (
 	"golang.org/x/tools/txtar"
 )
 
-// declarations returns an archive with one Go file for each public package: its exported declarations, without
-// function bodies. Unlike the compiler's output, that is text, and every later version of Go can read it.
+// declarations returns a txtar archive with one Go file for each public package. Each file holds the package's exported
+// declarations, without function bodies. Unlike compiler export data, the archive is text that every later Go version
+// can read.
 func (m *module) declarations() ([]byte, error) {
 	var archive txtar.Archive
-	for _, path := range m.public {
+	for _, path := range m.publicPackages {
 		p, err := m.Import(modulePath + path)
 		if err != nil {
 			return nil, err
 		}
-		archive.Files = append(archive.Files, txtar.File{Name: path, Data: []byte(declare(p))})
+		archive.Files = append(archive.Files, txtar.File{Name: path, Data: []byte(printDeclarations(p))})
 	}
 	return txtar.Format(&archive), nil
 }
 
 var (
-	identifier = regexp.MustCompile(`[.\w]+`)
-	madeUpName = regexp.MustCompile(`#rv\d+ `) // of a result, in a function that ranges over an iterator
+	identifierPattern = regexp.MustCompile(`[.\w]+`)
+	// syntheticResultName matches the name that the compiler gives to a result of a function that ranges over an
+	// iterator.
+	syntheticResultName = regexp.MustCompile(`#rv\d+ `)
 )
 
-// declare returns the exported declarations of a package, and the unexported types that they mention.
-func declare(p *types.Package) string {
+// printDeclarations returns the exported declarations of a package, and the unexported types that they mention.
+func printDeclarations(p *types.Package) string {
 	w := &printer{self: p, imports: map[string]string{}}
 	declared := map[string]string{}
 	var visit func(types.Object)
@@ -41,8 +44,8 @@ func declare(p *types.Package) string {
 		if declared[o.Name()] != "" {
 			return
 		}
-		declared[o.Name()] = madeUpName.ReplaceAllString(w.object(o), "")
-		for _, name := range identifier.FindAllString(declared[o.Name()], -1) {
+		declared[o.Name()] = syntheticResultName.ReplaceAllString(w.objectDecl(o), "")
+		for _, name := range identifierPattern.FindAllString(declared[o.Name()], -1) {
 			if mentioned, ok := p.Scope().Lookup(name).(*types.TypeName); ok {
 				visit(mentioned)
 			}
@@ -66,7 +69,7 @@ func declare(p *types.Package) string {
 // printer prints the objects of one package as Go source.
 type printer struct {
 	self    *types.Package
-	imports map[string]string // paths, by the name that the source uses
+	imports map[string]string // import paths, by their name in the printed source
 }
 
 func (w *printer) qualifier(p *types.Package) string {
@@ -81,24 +84,24 @@ func (w *printer) qualifier(p *types.Package) string {
 	return name
 }
 
-func (w *printer) text(t types.Type) string { return types.TypeString(t, w.qualifier) }
+func (w *printer) typeString(t types.Type) string { return types.TypeString(t, w.qualifier) }
 
-func (w *printer) object(o types.Object) string {
+func (w *printer) objectDecl(o types.Object) string {
 	if c, ok := o.(*types.Const); ok {
-		return w.constant(c)
+		return w.constDecl(c)
 	}
 	if name, ok := o.(*types.TypeName); ok && !name.IsAlias() {
-		return w.named(name.Type().(*types.Named))
+		return w.typeDecl(name.Type().(*types.Named))
 	}
 	return types.ObjectString(o, w.qualifier)
 }
 
-func (w *printer) constant(c *types.Const) string {
+func (w *printer) constDecl(c *types.Const) string {
 	value := c.Val().ExactString()
 	if c.Val().Kind() == constant.Float {
-		value = "1.0 * " + value // a whole number or a fraction
+		value = "1.0 * " + value // ExactString gives an integer or a fraction, so force a float.
 	}
-	switch kind := w.text(c.Type()); {
+	switch kind := w.typeString(c.Type()); {
 	case kind == "untyped rune":
 		r, _ := constant.Int64Val(c.Val())
 		return fmt.Sprintf("const %s = %s", c.Name(), strconv.QuoteRune(rune(r)))
@@ -109,8 +112,8 @@ func (w *printer) constant(c *types.Const) string {
 	}
 }
 
-// named prints a type with its exported fields and methods.
-func (w *printer) named(t *types.Named) string {
+// typeDecl prints a type with its exported fields and methods.
+func (w *printer) typeDecl(t *types.Named) string {
 	underlying := t.Underlying()
 	if s, ok := underlying.(*types.Struct); ok {
 		underlying = types.NewStruct(slices.DeleteFunc(slices.Collect(s.Fields()), func(f *types.Var) bool {
@@ -120,10 +123,10 @@ func (w *printer) named(t *types.Named) string {
 	var methods []string
 	for m := range t.Methods() {
 		if m.Exported() {
-			methods = append(methods, fmt.Sprintf("\nfunc (%s) %s%s", w.text(m.Signature().Recv().Type()), m.Name(),
-				strings.TrimPrefix(w.text(m.Type()), "func")))
+			methods = append(methods, fmt.Sprintf("\nfunc (%s) %s%s", w.typeString(m.Signature().Recv().Type()), m.Name(),
+				strings.TrimPrefix(w.typeString(m.Type()), "func")))
 		}
 	}
 	slices.Sort(methods)
-	return fmt.Sprintf("type %s %s", w.text(t), w.text(underlying)) + strings.Join(methods, "")
+	return fmt.Sprintf("type %s %s", w.typeString(t), w.typeString(underlying)) + strings.Join(methods, "")
 }

@@ -11,17 +11,19 @@ import (
 // A document is a type that users see as JSON.
 type document struct {
 	name string // the first part of the paths of its fields
-	of   types.Type
+	typ  types.Type
 }
 
-// declaring lists the packages whose documents are known by their declarations. Their names need no qualifier.
-var declaring = []string{"cmd/fleetgate", "cmd/api", "cmd/dev", "cmd/translation"}
+// documentPackages lists the packages whose type declarations are searched for documents. The names of their documents
+// have no package prefix.
+var documentPackages = []string{"cmd/fleetgate", "cmd/api", "cmd/dev", "cmd/translation"}
 
-// jsonFunctions take values of any type that users send or get as JSON: they print it, or describe a body or an answer
-// in the admin table.
+// jsonFunctions names the functions whose arguments of type any are visible to users as JSON. The functions either
+// print the value, or declare a request or response body in the admin API's route table.
 var jsonFunctions = []string{"printList", "Encode", "Answering", "Accepting"}
 
-// usedDocuments returns the types, wherever they are declared, that a package prints, or puts into the admin table.
+// usedDocuments returns the types that a package prints as JSON or uses in the admin API's route table, including types
+// declared in other packages.
 func (m *module) usedDocuments(info *types.Info) (out []document) {
 	add := func(t types.Type, at ast.Node) {
 		file := filepath.Base(m.files.Position(at.Pos()).Filename)
@@ -56,7 +58,8 @@ func (m *module) usedDocuments(info *types.Info) (out []document) {
 	return out
 }
 
-// documentOf returns the document that a value or its elements are. A type without a name is named after its file.
+// documentOf returns the document for a type or, if the type is a container, for its element type. An unnamed type is
+// named after the file that uses it.
 func documentOf(t types.Type, file string) (document, bool) {
 	if container, ok := t.(interface{ Elem() types.Type }); ok {
 		return documentOf(container.Elem(), file)
@@ -69,10 +72,11 @@ func documentOf(t types.Type, file string) (document, bool) {
 		return document{file, t}, true
 	}
 	name, p := documentName(named.Obj().Name()), named.Obj().Pkg()
-	if !slices.Contains(declaring, strings.TrimPrefix(p.Path(), modulePath)) {
+	if !slices.Contains(documentPackages, strings.TrimPrefix(p.Path(), modulePath)) {
 		name = p.Name() + "/" + name
 	}
-	for argument := range named.TypeArgs().Types() { // otherwise the fields of one list would stand in for another's
+	// Add the type arguments to the name, so that the fields of different lists are not confused.
+	for argument := range named.TypeArgs().Types() {
 		if item, ok := documentOf(argument, file); ok {
 			name += "-" + item.name
 		}

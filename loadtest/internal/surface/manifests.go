@@ -10,14 +10,14 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// schema is the part of a JSON schema that says what users may write.
+// schema is the part of a JSON schema that lists the allowed fields and values.
 type schema struct {
 	Properties map[string]schema
 	Items      *schema
 	Enum       []any
 }
 
-// addManifests adds the manifest files, the fields of Fleetgate's own CRDs, and the values of the chart.
+// addManifests adds the manifest files, the fields of Fleetgate's own CRDs, and the Helm chart's values.
 func (t *Tree) addManifests(dir string) error {
 	return fs.WalkDir(os.DirFS(dir), "deploy", func(path string, _ fs.DirEntry, err error) error {
 		switch {

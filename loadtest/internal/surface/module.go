@@ -20,17 +20,17 @@ import (
 
 const modulePath = "github.com/fleetgate/fleetgate/"
 
-// module gives the types of a tree's packages and of their dependencies. It reads them from the compiler's output,
-// which the build cache usually has.
+// module provides type information for a source tree's packages and their dependencies. It reads the compiler's export
+// data, which is usually in the build cache.
 type module struct {
 	types.Importer
-	files    *token.FileSet
-	packages map[string]listed // by import path
-	public   []string          // paths, below modulePath, of the packages that other modules can import
+	files          *token.FileSet
+	packages       map[string]listedPackage // by import path
+	publicPackages []string                 // the packages that other modules can import, relative to modulePath
 }
 
-// listed is a package as go list prints it.
-type listed struct {
+// listedPackage is a package as go list prints it.
+type listedPackage struct {
 	ImportPath, Name, Dir, Export string
 	GoFiles                       []string
 }
@@ -51,12 +51,12 @@ func loadModule(ctx context.Context, dir string) (*module, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &module{files: token.NewFileSet(), packages: map[string]listed{}}
+	m := &module{files: token.NewFileSet(), packages: map[string]listedPackage{}}
 	m.Importer = importer.ForCompiler(m.files, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(m.packages[path].Export)
 	})
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
-		var p listed
+		var p listedPackage
 		if err := d.Decode(&p); err != nil {
 			return nil, fmt.Errorf("reading the list of packages: %w", err)
 		}
@@ -65,20 +65,22 @@ func loadModule(ctx context.Context, dir string) (*module, error) {
 		if !ours {
 			continue
 		}
-		// The test cache notes the directories that a test reads, and so runs it again when a source file changes.
+		// Go's test cache tracks the directories that a test reads, so this read makes the test rerun when a source
+		// file changes.
 		if _, err := os.ReadDir(p.Dir); err != nil {
 			return nil, err
 		}
 		if p.Name != "main" && len(p.GoFiles) > 0 && !slices.Contains(strings.Split(path, "/"), "internal") {
-			m.public = append(m.public, path)
+			m.publicPackages = append(m.publicPackages, path)
 		}
 	}
-	slices.Sort(m.public)
+	slices.Sort(m.publicPackages)
 	return m, nil
 }
 
-// fromSource checks a package from its source, which also gives its unexported names and their uses.
-func (m *module) fromSource(path string) (*types.Package, *types.Info, error) {
+// typeCheckSource type-checks a package from source. Unlike export data, the result includes unexported names and their
+// uses.
+func (m *module) typeCheckSource(path string) (*types.Package, *types.Info, error) {
 	p := m.packages[modulePath+path]
 	var files []*ast.File
 	for _, name := range p.GoFiles {

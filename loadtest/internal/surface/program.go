@@ -13,9 +13,9 @@ import (
 )
 
 //go:embed probe.go.txt
-var probe []byte
+var probeSource []byte
 
-// addProgram builds fleetgate, and adds what only the running program can tell.
+// addProgram builds fleetgate, and adds the items that can be found only by running it, such as commands and metrics.
 func (t *Tree) addProgram(ctx context.Context, dir string, routes []string) (err error) {
 	work, err := os.MkdirTemp("", "surface")
 	if err != nil {
@@ -31,13 +31,14 @@ func (t *Tree) addProgram(ctx context.Context, dir string, routes []string) (err
 		return fmt.Errorf("listing the commands: %w\n%s", err, out)
 	}
 	for line := range strings.Lines(string(out)) {
-		item, follows := strings.CutPrefix(strings.TrimSpace(line), "~")
-		t.items[item] = !follows
+		item, implied := strings.CutPrefix(strings.TrimSpace(line), "~")
+		t.items[item] = !implied
 	}
 	return t.addReplica(ctx, program, work, routes)
 }
 
-// buildWithProbe builds the fleetgate of dir, with probe.go.txt, into work.
+// buildWithProbe builds fleetgate from the source tree in dir, with probe.go.txt added to its main package. It returns
+// the path of the binary, which is in the directory work.
 func buildWithProbe(ctx context.Context, dir, work string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -46,7 +47,7 @@ func buildWithProbe(ctx context.Context, dir, work string) (string, error) {
 	source, overlay := filepath.Join(work, "probe"), filepath.Join(work, "overlay.json")
 	added, err := json.Marshal(map[string]map[string]string{
 		"Replace": {filepath.Join(dir, "cmd", "fleetgate", "surface_probe.go"): source}})
-	if err = errors.Join(err, os.WriteFile(source, probe, 0o644), os.WriteFile(overlay, added, 0o644)); err != nil {
+	if err = errors.Join(err, os.WriteFile(source, probeSource, 0o644), os.WriteFile(overlay, added, 0o644)); err != nil {
 		return "", err
 	}
 	program := filepath.Join(work, "fleetgate")

@@ -18,7 +18,8 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// addReplica runs one replica in the directory work, and adds its metrics and those of routes that it serves.
+// addReplica runs one replica in the directory work. It adds the replica's metrics, and each of the given routes that
+// the replica serves.
 func (t *Tree) addReplica(ctx context.Context, program, work string, routes []string) (err error) {
 	if err := os.Mkdir(filepath.Join(work, "manifests"), 0o755); err != nil {
 		return err
@@ -45,7 +46,7 @@ func (t *Tree) addReplica(ctx context.Context, program, work string, routes []st
 	return errors.Join(t.addMetrics(ctx, admin), t.addRoutes(ctx, admin, routes))
 }
 
-// awaitReady returns the URL of the replica's admin port, which is in a file, once the replica is ready.
+// awaitReady waits until the replica is ready, and returns the URL of its admin port. It reads the address from file.
 func awaitReady(ctx context.Context, file string) (string, error) {
 	for {
 		var list struct{ Admin []string }
@@ -72,7 +73,7 @@ func (t *Tree) addMetrics(ctx context.Context, admin string) error {
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(page))
 	for name, f := range families {
 		if !strings.HasPrefix(name, "fleetgate_") {
-			continue // those of Go's runtime change with Go
+			continue // The Go runtime's metrics depend on the Go version.
 		}
 		t.add("metric %s %s", name, strings.ToLower(f.GetType().String()))
 		for _, label := range f.GetMetric()[0].GetLabel() {
@@ -85,7 +86,7 @@ func (t *Tree) addMetrics(ctx context.Context, admin string) error {
 func (t *Tree) addRoutes(ctx context.Context, admin string, routes []string) error {
 	for _, route := range routes {
 		method, path, _ := strings.Cut(route, " ")
-		status, _, err := request(ctx, method, admin+path+"?seconds=1") // a profile would take half a minute
+		status, _, err := request(ctx, method, admin+path+"?seconds=1") // Without seconds, a profile takes 30 s.
 		if err != nil {
 			return err
 		}

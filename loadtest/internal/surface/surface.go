@@ -1,6 +1,8 @@
-// Package surface finds what a source tree offers to its users, so that a test can tell when something that was
-// released is gone. The directory released has two lists for each release: NAME.txt with one item a line, and
-// NAME.go.txt with its exported Go declarations. To add those of a new release, run in the root of the repository:
+// Package surface lists the user-visible interface of a source tree, so that a test can detect the removal of a
+// released feature.
+//
+// The "released" directory has two files for each release: NAME.txt has one item per line, and NAME.go.txt has the
+// exported Go declarations. To add the files for a new release, run this in the root of the repository:
 //
 //	go run ./loadtest/internal/surface/record TAG
 package surface
@@ -16,18 +18,19 @@ import (
 	"strings"
 )
 
-// A Tree is what a source tree offers.
+// A Tree is the user-visible interface of a source tree.
 type Tree struct {
-	// items are lines that begin with their kind, such as "metric fleetgate_xds_streams gauge". An item is false if it
-	// follows from others, as an inherited flag does. It then satisfies a release's list, but is not written to one.
+	// items has one line of text for each item. A line begins with the item's kind, as in "metric fleetgate_xds_streams
+	// gauge". The value is false if other items imply the item, as with an inherited flag. An implied item satisfies a
+	// release's list, but Record does not write it.
 	items  map[string]bool
 	module *module
 }
 
 func (t *Tree) add(format string, args ...any) { t.items[fmt.Sprintf(format, args...)] = true }
 
-// Read builds the tree in dir, and runs one replica of it on loopback. A server cannot list its routes, so Read finds
-// only those that are among routes ("GET /v1/view").
+// Read builds the source tree in dir, runs one replica on loopback, and returns the tree's interface. An HTTP server
+// cannot list its routes, so Read tries only the given routes, such as "GET /v1/view".
 func Read(ctx context.Context, dir string, routes []string) (*Tree, error) {
 	m, err := loadModule(ctx, dir)
 	if err != nil {
@@ -37,7 +40,7 @@ func Read(ctx context.Context, dir string, routes []string) (*Tree, error) {
 	return t, errors.Join(t.addTypes(), t.addManifests(dir), t.addProgram(ctx, dir, routes))
 }
 
-// Record writes the lists of the tree to files that begin with prefix.
+// Record writes the tree's items to prefix.txt, and its Go declarations to prefix.go.txt.
 func (t *Tree) Record(prefix string) error {
 	var lines strings.Builder
 	for _, item := range slices.Sorted(maps.Keys(t.items)) {
@@ -53,7 +56,7 @@ func (t *Tree) Record(prefix string) error {
 		os.WriteFile(prefix+".go.txt", declarations, 0o644))
 }
 
-// A Release is what Record has written.
+// A Release is the interface of an earlier release, as written by Record.
 type Release struct {
 	Name         string
 	Items        []string
@@ -83,10 +86,10 @@ func Releases(dir string) ([]Release, error) {
 	return releases, nil
 }
 
-// Lost returns the items of a release that the tree does not offer, and the incompatible changes of its Go names, as
-// "go PACKAGE NAME: CHANGE".
-func (t *Tree) Lost(r Release) ([]string, error) {
-	lost, err := t.module.incompatible(r.declarations)
+// BreakingChanges returns the items of a release that the tree no longer has. It also returns incompatible changes to
+// the Go API, in the form "go PACKAGE NAME: CHANGE".
+func (t *Tree) BreakingChanges(r Release) ([]string, error) {
+	lost, err := t.module.incompatibleChanges(r.declarations)
 	for _, item := range r.Items {
 		if _, ok := t.items[item]; !ok {
 			lost = append(lost, item)

@@ -35,7 +35,7 @@ func TestLostFieldsOfAnyPackageAreFound(t *testing.T) {
 	replace(t, filepath.Join(edited, "plan.go"), `json:"apiVersion"`, `json:"-"`)
 	p.Dir = edited
 	m.packages[modulePath+path] = p
-	changed, _, err := m.fromSource(path)
+	changed, _, err := m.typeCheckSource(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func problems(t *testing.T, dir string) []string {
 	var found []string
 	used := exceptions(t)
 	for _, r := range releases {
-		lost, err := tree.Lost(r)
+		lost, err := tree.BreakingChanges(r)
 		if err != nil {
 			t.Fatal(err)
 		}

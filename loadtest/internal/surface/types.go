@@ -11,11 +11,11 @@ import (
 // addTypes adds the exit codes, and the fields of the JSON documents of the admin API and the command line.
 func (t *Tree) addTypes() error {
 	var documents []document
-	for _, path := range append(slices.Clip(declaring), "cmd/replica") {
+	for _, path := range append(slices.Clip(documentPackages), "cmd/replica") {
 		if _, ok := t.module.packages[modulePath+path]; !ok {
-			continue // the first release has the whole command line in one package
+			continue // The first release has its whole CLI in one package.
 		}
-		p, info, err := t.module.fromSource(path)
+		p, info, err := t.module.typeCheckSource(path)
 		if err != nil {
 			return err
 		}
@@ -43,20 +43,20 @@ func isDocument(o *types.TypeName) bool {
 		strings.Contains(o.Type().Underlying().String(), "apiVersion"))
 }
 
-// addDocuments adds every field by its path, such as view.replicas[].id. The fields of a type that is part of another
-// document follow from that one's.
+// addDocuments adds every field by its path, such as view.replicas[].id. If a document is nested in another document,
+// its own fields are added as implied items.
 func (t *Tree) addDocuments(documents []document) {
 	parts := map[string]bool{}
 	for _, d := range documents {
-		walkJSON("", d.of.Underlying(), nil, func(path string, part types.Type) {
+		walkJSON("", d.typ.Underlying(), nil, func(path string, part types.Type) {
 			parts[part.String()] = parts[part.String()] || path != ""
 		})
 	}
 	for _, d := range documents {
-		walkJSON(d.name, d.of.Underlying(), nil, func(path string, field types.Type) {
+		walkJSON(d.name, d.typ.Underlying(), nil, func(path string, field types.Type) {
 			if kind := jsonKind(field); kind != "" {
 				item := "json " + path + " " + kind
-				t.items[item] = t.items[item] || !parts[d.of.String()]
+				t.items[item] = t.items[item] || !parts[d.typ.String()]
 			}
 		})
 	}
@@ -68,7 +68,8 @@ func documentName(goName string) string {
 	return strings.ToLower(cmp.Or(renamed[goName], goName))
 }
 
-// walkJSON calls visit for a value and for everything in it. outer holds the types around it, which ends a recursion.
+// walkJSON calls visit for a type and for every type nested in its JSON form. outer holds the enclosing types, so that
+// recursive types terminate.
 func walkJSON(path string, t types.Type, outer []types.Type, visit func(string, types.Type)) {
 	visit(path, t)
 	if jsonKind(t) != "" || slices.Contains(outer, t) {
@@ -95,7 +96,8 @@ func walkJSON(path string, t types.Type, outer []types.Type, visit func(string, 
 	}
 }
 
-// jsonKind returns what a type is in JSON, or "" if it consists of other values.
+// jsonKind returns the JSON type of a Go type, such as "string" or "number". It returns "" for pointers, objects and
+// arrays.
 func jsonKind(t types.Type) string {
 	switch types.Unalias(t).String() {
 	case "time.Time", "[]byte":

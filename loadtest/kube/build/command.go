@@ -26,7 +26,7 @@ func Command(ctx context.Context, name, dir string, flags ...string) (string, er
 		}
 		return path, build(root, path)
 	}
-	// The go command leaves a program alone if it is up to date, so all tests together link it once.
+	// The go command skips a binary that is up to date, so a shared output path lets all tests link it only once.
 	_, err := inBin(ctx, "for-tests-"+name+strings.Join(flags, ""), func(root, kept string) error {
 		if err := build(root, kept); err != nil {
 			return err
@@ -36,8 +36,8 @@ func Command(ctx context.Context, name, dir string, flags ...string) (string, er
 	return path, err
 }
 
-// copyProgram lets another process write the copy. If this one did, a child that it starts meanwhile could inherit the
-// open file, and the copy could not be run (ETXTBSY).
+// copyProgram copies a binary by running cp. If this process wrote the copy itself, a concurrently started child could
+// inherit the open file, and running the copy would fail with ETXTBSY.
 func copyProgram(ctx context.Context, from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
@@ -46,8 +46,8 @@ func copyProgram(ctx context.Context, from, to string) error {
 	return err
 }
 
-// environment returns the environment of a go command with the given arguments. It has the settings of the Makefile and
-// the image, whatever this process was started with: other settings would compile every dependency again.
+// environment returns the environment for a go command with the given arguments. It forces the build settings of the
+// Makefile and the image, because different settings would recompile every dependency.
 func environment(args []string) []string {
 	cgo := "CGO_ENABLED=0"
 	if slices.Contains(args, "-race") {

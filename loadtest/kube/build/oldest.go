@@ -36,14 +36,15 @@ func Oldest(ctx context.Context, o rig.Options, progress io.Writer) (rig.Options
 	return o, err
 }
 
-// oldestKubernetes returns a directory like that of Kubernetes, from which it takes the programs that are not fetched.
+// oldestKubernetes returns a directory with the binaries of the oldest supported Kubernetes. etcd and kubectl are links
+// into newest, the directory that the Kubernetes function returns.
 func oldestKubernetes(ctx context.Context, newest string, progress io.Writer) (string, error) {
 	dir, unlock, err := lockedCache(ctx, OldestKubernetes)
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
-	if present(dir, "kubectl") { // it is made last
+	if present(dir, "kubectl") { // kubectl is linked last, so the directory is complete.
 		return dir, nil
 	}
 	root, err := Root(ctx)
@@ -67,7 +68,8 @@ func oldestKubernetes(ctx context.Context, newest string, progress io.Writer) (s
 	return dir, nil
 }
 
-// oldestCRDs downloads the Gateway API's module, outside of the repository, so that no go.sum changes.
+// oldestCRDs returns the CRD files of the oldest supported Gateway API. It downloads the module outside of the
+// repository, so that go.sum does not change.
 func oldestCRDs(ctx context.Context) ([]string, error) {
 	const module = "sigs.k8s.io/gateway-api@" + OldestGatewayAPI
 	text, err := output(ctx, os.TempDir(), "go", "mod", "download", "-json", module)

@@ -18,11 +18,12 @@ const ProgramInImage = "usr/local/bin/fleetgate"
 
 // Release is an earlier release of Fleetgate, built from the history of the repository.
 type Release struct {
-	Source string // its source, with its manifests
+	Source string // the directory with the release's source and manifests
 	Image  kubelet.Image
 }
 
-// Earlier builds the release of a commit, once. Its image is today's with the program of that release.
+// Earlier builds the release at a commit, and caches the result. The release's image is the current image with the
+// fleetgate binary replaced.
 func Earlier(ctx context.Context, commit string, today kubelet.Image, progress io.Writer) (Release, error) {
 	dir, err := cache(ctx, "releases", commit)
 	if err != nil {
@@ -43,7 +44,7 @@ func Earlier(ctx context.Context, commit string, today kubelet.Image, progress i
 	if err := checkOut(ctx, commit, r.Source); err != nil {
 		return r, err
 	}
-	if err := linkAllBut(ProgramInImage, today.Root, r.Image.Root); err != nil {
+	if err := linkFilesExcept(ProgramInImage, today.Root, r.Image.Root); err != nil {
 		return r, err
 	}
 	if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
@@ -52,7 +53,8 @@ func Earlier(ctx context.Context, commit string, today kubelet.Image, progress i
 	return r, goBuild(ctx, r.Source, program, "-X "+mainModule+"/cmd/api.release="+commit, "./cmd/fleetgate")
 }
 
-// EarlierProgram returns the path of fleetgate as of a commit, which it builds once. It needs no image.
+// EarlierProgram returns the path of the fleetgate binary of a commit, which it builds once and caches. Unlike Earlier,
+// it needs no image.
 func EarlierProgram(ctx context.Context, commit string, progress io.Writer) (string, error) {
 	dir, unlock, err := lockedCache(ctx, filepath.Join("releases", commit))
 	if err != nil {
@@ -72,7 +74,8 @@ func EarlierProgram(ctx context.Context, commit string, progress io.Writer) (str
 	return program, goBuild(ctx, source, program, "-X "+mainModule+"/cmd/api.release="+commit, "./cmd/fleetgate")
 }
 
-// Commit returns the short hash of a revision. Earlier keeps its builds by name, so a name must not move.
+// Commit returns the short hash of a revision. Earlier caches its builds by name, so it needs a hash rather than a name
+// that can move, such as a branch.
 func Commit(ctx context.Context, revision string) (string, error) {
 	root, err := Root(ctx)
 	if err != nil {
@@ -98,8 +101,8 @@ func checkOut(ctx context.Context, commit, dir string) error {
 	return os.Remove(archive)
 }
 
-// linkAllBut puts the files of one image into another, except one.
-func linkAllBut(except, from, to string) error {
+// linkFilesExcept places all files of one image directory into another, except the file at the path except.
+func linkFilesExcept(except, from, to string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil || path == except:

@@ -81,22 +81,22 @@ func (in installation) awaitStart(t *testing.T) {
 func (in installation) findBrokenRoute(t *testing.T) {
 	p := open(t, in.browser, in.direct)
 	arrived := func() {
-		p.See("h1", "HTTPRoute shop/checkout")
-		p.See(".title .tag", "west")
-		p.See(".callout.bad", "BackendNotFound")
-		p.See(".node.bad", "Service shop/wbe:80")
-		p.See(".command", "fleetgate wait httproute/checkout -n shop --cluster west")
+		p.WaitForText("h1", "HTTPRoute shop/checkout")
+		p.WaitForText(".title .tag", "west")
+		p.WaitForText(".callout.bad", "BackendNotFound")
+		p.WaitForText(".node.bad", "Service shop/wbe:80")
+		p.WaitForText(".command", "fleetgate wait httproute/checkout -n shop --cluster west")
 		p.Wait(`!document.body.innerText.includes("fleetgate rollback")`) // it has no earlier version
 	}
-	p.See("h1", "1 error")
+	p.WaitForText("h1", "1 error")
 	p.Click(".findings a", "shop/checkout")
 	arrived()
 
-	p.Go(in.direct + "#/") // and by way of the clusters, following what is marked
+	p.Navigate(in.direct + "#/") // and by way of the clusters, following what is marked
 	p.Click(".tile.bad a", "west")
 	p.Click("tr:has(.mark.bad) a", "shop/edge")
-	p.See(".node.good", "2 ready")
-	p.See(".node .chip", "AccessPolicy limits")
+	p.WaitForText(".node.good", "2 ready")
+	p.WaitForText(".node .chip", "AccessPolicy limits")
 	p.Click(".node.bad a", "shop/checkout")
 	arrived()
 
@@ -104,45 +104,45 @@ func (in installation) findBrokenRoute(t *testing.T) {
 	p.Eval("location.href", &address)
 	p = open(t, in.browser, address) // the view has an address of its own
 	arrived()
-	p.See(".panel", "1 of 1 have this version")
+	p.WaitForText(".panel", "1 of 1 have this version")
 	p.Wait(`document.querySelectorAll(".diagram path").length === 3`) // listener, rule, backend, pods
 }
 
 func (in installation) browseLists(t *testing.T) {
 	p := open(t, in.browser, in.direct+"#/objects")
-	p.See("h2", "6 on this page")
-	p.See("tr:has(.badge.bad)", "BackendNotFound")
-	p.Go(in.direct + "#/objects?cluster=east&name=checkout")
-	p.See("h2", "1 on this page")
-	p.See(".badge.good", "Served")
-	p.Go(in.direct + "#/objects?cluster=east")
-	p.See("h2", "3 on this page")
+	p.WaitForText("h2", "6 on this page")
+	p.WaitForText("tr:has(.badge.bad)", "BackendNotFound")
+	p.Navigate(in.direct + "#/objects?cluster=east&name=checkout")
+	p.WaitForText("h2", "1 on this page")
+	p.WaitForText(".badge.good", "Served")
+	p.Navigate(in.direct + "#/objects?cluster=east")
+	p.WaitForText("h2", "3 on this page")
 	p.Click(".links a", "Policies")
 	p.Click("td a", "shop/limits")
-	p.See("h1", "AccessPolicy shop/limits")
-	p.See("td", "Accepted: True")
+	p.WaitForText("h1", "AccessPolicy shop/limits")
+	p.WaitForText("td", "Accepted: True")
 
 	save(t, in.east, "tenant.yaml", "{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, "+
 		"metadata: {name: acme, namespace: shop}, spec: {parentRef: {name: edge}, "+
 		"listeners: [{name: web, protocol: HTTP, port: 80}]}}\n---\n"+
 		"{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: odd, namespace: shop}, "+
 		"spec: {gatewayClassName: envyo, listeners: [{name: web, protocol: HTTP, port: 80}]}}")
-	p.Go(in.direct + "#/graph?cluster=east&kind=Gateway&namespace=shop&name=odd")
-	p.See(".callout.bad", "ClassNotFound") // it has no graph, but it exists
-	p.Go(in.direct + "#/objects?list=tenants")
-	p.See(".badge.bad", "NotAllowed") // the Gateway admits no ListenerSets
+	p.Navigate(in.direct + "#/graph?cluster=east&kind=Gateway&namespace=shop&name=odd")
+	p.WaitForText(".callout.bad", "ClassNotFound") // it has no graph, but it exists
+	p.Navigate(in.direct + "#/objects?list=tenants")
+	p.WaitForText(".badge.bad", "NotAllowed") // the Gateway admits no ListenerSets
 	p.Click("td a", "shop/acme")
-	p.See("h1", "ListenerSet shop/acme")
-	p.See(".callout.bad", "NotAllowed")
-	p.See(".links a", "Gateway shop/edge")
+	p.WaitForText("h1", "ListenerSet shop/acme")
+	p.WaitForText(".callout.bad", "NotAllowed")
+	p.WaitForText(".links a", "Gateway shop/edge")
 	save(t, in.east, "tenant.yaml", "")
-	p.See(".callout.warn", "no such object")
+	p.WaitForText(".callout.warn", "no such object")
 	in.awaitStart(t)
 }
 
 func (in installation) showMarkup(t *testing.T) {
 	p := open(t, in.browser, in.direct)
-	p.See(".tile", "east")
+	p.WaitForText(".tile", "east")
 	header := fmt.Sprintf("{name: x-note, value: %q}", markup)
 	save(t, in.east, "notes.yaml", route("notes", to("web")+", matches: [{headers: ["+header+"]}], "+
 		"filters: [{type: ResponseHeaderModifier, responseHeaderModifier: {set: ["+header+"]}}]"))
@@ -155,8 +155,8 @@ func (in installation) showMarkup(t *testing.T) {
 		{"search?q=" + url.QueryEscape(markup), "h1", markup},
 		{"cluster?name=" + url.QueryEscape("a\u202e"+markup), "main", `a\u{202e}` + markup},
 	} {
-		p.Go(in.direct + "#/" + c.view)
-		p.See(c.selector, c.text)
+		p.Navigate(in.direct + "#/" + c.view)
+		p.WaitForText(c.selector, c.text)
 		var images int
 		p.Eval(`document.querySelectorAll("main img").length`, &images)
 		if images > 0 {
@@ -169,10 +169,10 @@ func (in installation) showMarkup(t *testing.T) {
 func (in installation) quoteCommands(t *testing.T) {
 	request, header := "http://cart.example.com/?a=1&b=$HOME", "x-note: it's `echo a`; $(echo b)\n\\ \"!"
 	p := open(t, in.browser, in.proxy)
-	p.See("h1", "error")
+	p.WaitForText("h1", "error")
 	base, _, _ := strings.Cut(in.proxy, "#")
-	p.Go(base + "#/explain?" + url.Values{"url": {request}, "header": {header}}.Encode())
-	p.See(".command", "fleetgate explain")
+	p.Navigate(base + "#/explain?" + url.Values{"url": {request}, "header": {header}}.Encode())
+	p.WaitForText(".command", "fleetgate explain")
 	var line string
 	p.Eval(`document.querySelector(".command code").textContent`, &line)
 	out, err := exec.Command("bash", "-c", `fleetgate() { printf '%s\0' "$@"; }; `+line).Output()
@@ -185,19 +185,19 @@ func (in installation) quoteCommands(t *testing.T) {
 
 func (in installation) useKeyboard(t *testing.T) {
 	p := open(t, in.browser, in.proxy)
-	p.See("h1", "error")
+	p.WaitForText("h1", "error")
 	p.Press(slices.Concat([]string{"/"}, strings.Split("ca*.example.com", ""), []string{"Enter"})...)
-	p.See("h2", "2 matches")
+	p.WaitForText("h2", "2 matches")
 	p.Press("j", "j", "j", "Enter") // the route, and its clusters east and west
-	p.See("h1", "HTTPRoute shop/cart")
-	p.See(".title .tag", "west")
-	p.See(".node.good", "192.0.2.2:8080")
+	p.WaitForText("h1", "HTTPRoute shop/cart")
+	p.WaitForText(".title .tag", "west")
+	p.WaitForText(".node.good", "192.0.2.2:8080")
 	for key, title := range map[string]string{"2": "History", "3": "Explain", "4": "Drift", "5": "Replicas"} {
 		p.Press(key)
-		p.See("h1", title)
+		p.WaitForText("h1", title)
 	}
 	p.Press("3")
-	p.See("h1", "Explain")
+	p.WaitForText("h1", "Explain")
 	p.Press("Tab", "Tab")
 	p.Wait(`document.activeElement.name === "url"`)
 	p.Press("Escape")
@@ -208,7 +208,7 @@ func (in installation) useKeyboard(t *testing.T) {
 	p.Press("t")
 	p.Wait(background + " !== " + browser.Quote(before))
 	p.Press("?")
-	p.See("dialog", "Search by hostname")
+	p.WaitForText("dialog", "Search by hostname")
 }
 
 // visitAnotherSite opens a page of another origin in a browser that has the console's secret.
@@ -223,13 +223,13 @@ func (in installation) visitAnotherSite(t *testing.T) {
 	proxy, secret, _ := strings.Cut(in.proxy, "/ui/#secret=")
 
 	p := in.browser.NewPage(t)
-	p.Go(proxy + "/ui/")
-	p.See("main", "lacks the secret")
-	p.Go(in.proxy)
-	p.See("h1", "error")
+	p.Navigate(proxy + "/ui/")
+	p.WaitForText("main", "lacks the secret")
+	p.Navigate(in.proxy)
+	p.WaitForText("h1", "error")
 	p.Wait(`!location.href.includes("secret")`)
-	p.Go(site.URL)
-	p.See("h1", "Another site")
+	p.Navigate(site.URL)
+	p.WaitForText("h1", "Another site")
 	for _, server := range []string{"http://" + in.admin, proxy} {
 		var succeeded []string
 		p.Eval(fmt.Sprintf(`(async (server, secret, body) => {
@@ -259,19 +259,19 @@ func (in installation) visitAnotherSite(t *testing.T) {
 
 func (in installation) followAndGoStale(t *testing.T) {
 	p := open(t, in.browser, in.proxy)
-	p.See(".findings", "shop/checkout")
+	p.WaitForText(".findings", "shop/checkout")
 	save(t, in.west, "checkout.yaml", route("checkout", to("web")))
-	p.See(".changes li", "wbe → web")
-	p.See("h1", "No problems")
-	p.See("#freshness", "Live")
+	p.WaitForText(".changes li", "wbe → web")
+	p.WaitForText("h1", "No problems")
+	p.WaitForText("#freshness", "Live")
 
 	for _, offline := range []bool{true, false} {
 		p.Call("Network.emulateNetworkConditions", browser.Params{"offline": offline, "latency": 0,
 			"downloadThroughput": -1, "uploadThroughput": -1})
-		p.See("#freshness", map[bool]string{true: "Stale", false: "Live"}[offline])
+		p.WaitForText("#freshness", map[bool]string{true: "Stale", false: "Live"}[offline])
 	}
 	in.dev.Stop(syscall.SIGTERM)
-	p.See("#notice", "no replica could be reached")
-	p.See("#notice", "This page is stale")
-	p.See(".tile", "west") // what was known stays
+	p.WaitForText("#notice", "no replica could be reached")
+	p.WaitForText("#notice", "This page is stale")
+	p.WaitForText(".tile", "west") // what was known stays
 }

@@ -162,7 +162,7 @@ func (s *sized) load(t *testing.T, b *browser.Browser) (milliseconds float64, by
 	p := b.NewPage(t)
 	defer p.Close()
 	p.Call("Page.addScriptToEvaluateOnNewDocument", browser.Params{"source": shown})
-	p.Go(s.url())
+	p.Navigate(s.url())
 	p.Wait("window.shown")
 	var got struct {
 		Milliseconds float64
@@ -172,7 +172,7 @@ func (s *sized) load(t *testing.T, b *browser.Browser) (milliseconds float64, by
 	p.Eval("window.shown", &got)
 	want := fmt.Sprint(s.routes/brokenEach, " error")
 	if !measuring {
-		p.See("h1", want)
+		p.WaitForText("h1", want)
 	} else if !strings.HasPrefix(strings.ReplaceAll(got.Text, ",", ""), want) {
 		t.Fatalf("the page does not begin with %q:\n%.1000s", want, got.Text)
 	}
@@ -187,8 +187,8 @@ func (s *sized) compareChanges(t *testing.T, b *browser.Browser) {
 	for _, open := range windows {
 		p := b.NewPage(t)
 		if open {
-			p.Go(s.url())
-			p.See(".tile", local.Cluster)
+			p.Navigate(s.url())
+			p.WaitForText(".tile", local.Cluster)
 		}
 		took, n := s.window(t), 0
 		t.Logf("open: %t, %v", open, took)

@@ -88,6 +88,6 @@ func open(t *testing.T, b *browser.Browser, url string) *browser.Page {
 			t.Errorf("the page has reported %q", problems)
 		}
 	})
-	p.Go(url)
+	p.Navigate(url)
 	return p
 }

@@ -59,10 +59,10 @@ func (in installation) showRates(t *testing.T) {
 	save(t, in.east, "api.yaml", backend(t)+route("api", to("api")))
 	until(t, "the route answers", 5*time.Minute, func() bool { return in.status(t, host, "/") == http.StatusOK })
 	p := open(t, in.browser, in.proxy)
-	p.See("h1", "error")
+	p.WaitForText("h1", "error")
 	p.Eval(`location.hash = "#/graph?cluster=east&kind=HTTPRoute&namespace=shop&name=api"`, new(string))
-	p.See(".pair .rate", "no requests") // not those from before
-	p.See(".aside", "Requests of the last")
+	p.WaitForText(".pair .rate", "no requests") // not those from before
+	p.WaitForText(".aside", "Requests of the last")
 	// An agent that is slow to read Envoy's counters begins anew, so the requests continue until the page shows them.
 	duringRequests := func(expression string) {
 		t.Helper()
@@ -82,13 +82,13 @@ func (in installation) showRates(t *testing.T) {
 
 	p.Click(".links a", "Gateway edge")
 	duringRequests(quarterFails(".node:has(a[href$='name=api']) .rate", ""))
-	p.See(".pair .rate", "no requests") // of the Service web
+	p.WaitForText(".pair .rate", "no requests") // of the Service web
 	duringRequests(`document.querySelectorAll(".lane:nth-child(2) .rate").length === 1`)
 
 	p.Call("Network.setBlockedURLs", browser.Params{"urls": []string{"*/v1/traffic?*"}}) // as if the replica had none
-	p.See(".aside", "Requests: no data")
+	p.WaitForText(".aside", "Requests: no data")
 	p.Wait(`!document.querySelector(".rate")`)
-	p.See(".node", "shop/api")
+	p.WaitForText(".node", "shop/api")
 	save(t, in.east, "api.yaml", "")
 	in.awaitStart(t)
 }

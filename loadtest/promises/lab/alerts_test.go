@@ -37,7 +37,7 @@ func TestMeasureNoAlertDuringChurn(t *testing.T) {
 
 	config, err := json.Marshal(map[string]any{"scrape_configs": b.scrapeConfigs(),
 		"global":     map[string]string{"scrape_interval": "4s", "evaluation_interval": "2s"},
-		"rule_files": []string{prometheus.ImpatientRules(t, "5s")}})
+		"rule_files": []string{prometheus.FastFiringRules(t, "5s")}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestMeasureNoAlertDuringChurn(t *testing.T) {
 	began, target := time.Now(), b.runsChurn()
 	changes := server.Await(t, `sum(fleetgate_change_propagation_seconds_count) > 50`)
 	requests := server.Await(t, `sum(fleetgate_gateway_requests_total{code_class="2xx"}) > 0`)
-	if fired := server.Fired(t, fmt.Sprintf("%.0fs", time.Since(began).Seconds())); len(fired) > 0 {
+	if fired := server.FiredAlerts(t, fmt.Sprintf("%.0fs", time.Since(began).Seconds())); len(fired) > 0 {
 		t.Errorf("during the study, these fired: %v", fired)
 	}
 	t.Logf("%v changes and %v requests in %v; by stage, half of the changes took at most\n%v", changes[0].Value,
@@ -98,7 +98,7 @@ spec:
 				return err == nil && r.StatusCode == http.StatusServiceUnavailable
 			})
 		}
-		fired = server.Fired(b, "1m")
+		fired = server.FiredAlerts(b, "1m")
 		return !slices.ContainsFunc(want, func(name string) bool { return !slices.Contains(fired, name) })
 	})
 }

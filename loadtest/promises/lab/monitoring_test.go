@@ -60,14 +60,14 @@ func TestMeasureMonitoring(t *testing.T) {
 	for job, pods := range map[string]int{"replicas": 3, "edge": 2, "proxies": 2} {
 		server.Await(t, fmt.Sprintf(`count(up{job="fleetgate-%s"} == 1) == %d`, job, pods))
 	}
-	t.Log("\n" + server.Targets())
+	t.Log("\n" + server.DescribeTargets())
 	home.admitsPrometheus()
 
 	queries := append(home.dashboardQueries(nil), home.dashboardQueries(map[string]string{
 		"cluster": "home|c2", "namespace": "default", "gateway": "nginx-gateway", "route_namespace": "default",
 		"route": "a|broken", "backend": "nginx-service"})...)
 	for _, route := range []string{"a", "b"} {
-		queries = append(queries, prometheus.DashboardQuery{Of: "one of two routes to a Service", Expr: fmt.Sprintf(
+		queries = append(queries, prometheus.DashboardQuery{Source: "one of two routes to a Service", Expr: fmt.Sprintf(
 			`rate(fleetgate_route_requests_total{gateway="nginx-gateway", route=%q, backend="nginx-service"}[1m]) > 0`,
 			route)})
 	}
@@ -131,7 +131,7 @@ func (b bench) scrapeConfigs() (all []any) {
 	b.read(&monitors, "podmonitors")
 	cluster := prometheus.Cluster{Name: b.c.Name, Kubeconfig: b.c.NodeKubeconfig, File: b.fileWithEntry}
 	for _, m := range monitors.Items {
-		configs, err := cluster.Scrapes(m.Metadata.Namespace, m.Metadata.Name, m.Spec)
+		configs, err := cluster.ScrapeConfigs(m.Metadata.Namespace, m.Metadata.Name, m.Spec)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -214,13 +214,13 @@ func (y yard) worksUntilShown(server *prometheus.Server, queries []prometheus.Da
 			fmt.Sprintf(`{"spec": {"hostnames": ["b.example", "round-%d.example"]}}`, round))
 		var empty error
 		for _, q := range queries {
-			empty = errors.Join(empty, server.Shows(q))
+			empty = errors.Join(empty, server.CheckHasData(q))
 		}
 		if empty == nil {
 			return
 		}
 		if time.Since(start) > bound {
-			y.Fatalf("%v\n%s", empty, server.Targets())
+			y.Fatalf("%v\n%s", empty, server.DescribeTargets())
 		}
 		<-pace.C
 	}

@@ -43,7 +43,7 @@ func replacePart(page, part, text string) (string, error) {
 	return before + begin + "\n" + strings.TrimSpace(text) + "\n\n" + end + after, nil
 }
 
-// Table returns a Markdown table. The first row is its head, and cells are Markdown.
+// Table returns a Markdown table. The first row is the header, and cells may contain Markdown.
 func Table(rows [][]string) string {
 	escape := strings.NewReplacer("|", `\|`, "\n", " ")
 	table := ""
@@ -59,7 +59,7 @@ func Table(rows [][]string) string {
 	return table
 }
 
-// Plain returns Markdown that shows a text as it is. What the text has in backquotes becomes code.
+// Plain escapes text so that Markdown shows it literally. Text in backquotes is left unescaped, and becomes code.
 func Plain(text string) string {
 	escape := strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, "[", `\[`, "~", `\~`)
 	parts := strings.Split(text, "`")

@@ -14,15 +14,16 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Invocation is a call of a program on a page.
+// Invocation is a command line that appears on a page of the manual.
 type Invocation struct {
-	// Args are the words after the program's name. A word that only the shell can compute is "$".
+	// Args are the words after the program's name. A word that needs shell expansion is replaced with "$".
 	Args []string
-	// Mention is set within a sentence, where arguments and the values of flags may be placeholders, or missing.
+	// Mention is true if the command appears inline in a sentence, where arguments and flag values may be placeholders
+	// or missing.
 	Mention bool
 }
 
-// Invocations returns the calls of a program in the shell blocks and the sentences of a page.
+// Invocations returns the invocations of a program in a page's shell blocks and inline code.
 func (p Page) Invocations(program string) ([]Invocation, error) {
 	var all []Invocation
 	for _, b := range p.Blocks {
@@ -37,7 +38,7 @@ func (p Page) Invocations(program string) ([]Invocation, error) {
 		all = append(all, found...)
 	}
 	for _, span := range p.Spans {
-		found, _ := invocations(span, program, true) // most spans are no commands
+		found, _ := invocations(span, program, true) // Most spans are not commands, so ignore errors.
 		all = append(all, found...)
 	}
 	return all, nil
@@ -55,9 +56,9 @@ func invocations(script, program string, mention bool) (all []Invocation, err er
 		}
 		var words []string
 		for _, word := range call.Args {
-			words = append(words, literal(word.Parts))
+			words = append(words, unquoteWord(word.Parts))
 		}
-		words = innermost(words)
+		words = innermostCommand(words)
 		if len(words) > 0 && path.Base(words[0]) == program {
 			all = append(all, Invocation{Args: words[1:], Mention: mention})
 		}
@@ -66,8 +67,8 @@ func invocations(script, program string, mention bool) (all []Invocation, err er
 	return all, nil
 }
 
-// innermost returns the command that another one runs, as with `kubectl exec POD -- COMMAND` or a plugin of kubectl.
-func innermost(words []string) []string {
+// innermostCommand strips a wrapper from a command line, as in `kubectl exec POD -- COMMAND` or a kubectl plugin.
+func innermostCommand(words []string) []string {
 	if i := slices.Index(words, "--"); i >= 0 {
 		return words[i+1:]
 	}
@@ -77,8 +78,8 @@ func innermost(words []string) []string {
 	return words
 }
 
-// literal returns a word without its quotes, or "$" if it contains an expansion.
-func literal(parts []syntax.WordPart) string {
+// unquoteWord returns a word without its quotes, or "$" if it contains an expansion.
+func unquoteWord(parts []syntax.WordPart) string {
 	word := ""
 	for _, part := range parts {
 		text := "$"
@@ -88,7 +89,7 @@ func literal(parts []syntax.WordPart) string {
 		case *syntax.SglQuoted:
 			text = p.Value
 		case *syntax.DblQuoted:
-			text = literal(p.Parts)
+			text = unquoteWord(p.Parts)
 		}
 		if text == "$" && !strings.HasPrefix(word, "-") {
 			return "$"
@@ -98,8 +99,8 @@ func literal(parts []syntax.WordPart) string {
 	return word
 }
 
-// Parse returns the error with which a program would refuse the command line. It runs no command, but sets flags, so
-// each call needs a new root.
+// Parse returns the error with which a program would reject the command line. It does not run the command, but it sets
+// flags, so each call needs a new root command.
 func (i Invocation) Parse(root *cobra.Command) error {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -128,8 +129,8 @@ func (i Invocation) Parse(root *cobra.Command) error {
 	return errors.Join(cmd.ValidateArgs(flags.Args()), cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups())
 }
 
-// ParseAll parses every call of a program in the manual, given the root of the repository. It returns how many there
-// are, and the errors of those that the program would refuse.
+// ParseAll parses every invocation of a program in the manual, given the root of the repository. It returns the number
+// of invocations, and an error for each invocation that the program would reject.
 func ParseAll(root string, newRoot func() *cobra.Command) (count int, err error) {
 	pages, err := Pages(root)
 	errs := []error{err}

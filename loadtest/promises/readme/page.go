@@ -16,23 +16,23 @@ import (
 	markdown "github.com/yuin/goldmark/text"
 )
 
-// Page is what can be checked of a Markdown file.
+// Page holds the parts of a Markdown file that tests can check.
 type Page struct {
 	File    string   // relative to the root of the repository
-	Anchors []string // of its headings, as GitHub names them
-	Links   []string // destinations
-	Spans   []string // code within sentences
+	Anchors []string // the anchors of the headings, as GitHub generates them
+	Links   []string // link destinations
+	Spans   []string // inline code
 	Blocks  []Block
 }
 
 // Block is a code block.
 type Block struct {
-	Heading  string // the last one above it, such as "## Install"
+	Heading  string // the nearest heading above the block, such as "## Install"
 	Language string
 	Text     string
 }
 
-// IsShell reports whether a block contains commands. A block that names no language does.
+// IsShell reports whether a block contains shell commands. A block without a language counts as shell.
 func (b Block) IsShell() bool {
 	return slices.Contains([]string{"", "sh", "bash", "shell", "console"}, b.Language)
 }

@@ -16,16 +16,16 @@ func TestMeasureMistakesFindFaults(t *testing.T) {
 		{Name: "an invalid listener loses its hostname", File: "translate/assemble/listener.go",
 			Right: "l.claims = g.claims(l)", Wrong: ""},
 		{Name: "an invalid match is left out", File: "translate/claims.go",
-			Right: "if !r.restricts() {", Wrong: "if true {"},
+			Right: "if !r.restrictsAccess() {", Wrong: "if true {"},
 		{Name: "the oldest tenant decides a port's protocol", File: "translate/assemble/election.go",
-			Right: "if b.own > 0 || len(b.votes) < 2 {", Wrong: "if true {"},
+			Right: "if b.gatewayListeners > 0 || len(b.namespaces) < 2 {", Wrong: "if true {"},
 		{Name: "a fixed refusal does not match gRPC-Web", File: "translate/shape.go",
-			Right: "r.restricts() || ", Wrong: ""},
+			Right: "r.restrictsAccess() || ", Wrong: ""},
 		{Name: "invalid parameters become the defaults", File: "translate/infrastructure.go",
 			Right: "range v.replaceInvalid(g, out) {",
 			Wrong: "range func() []record.Problem { out.Invalid = true; return nil }() {"},
 		{Name: "an east-west listener counts as protected", File: "translate/assemble/ineffective.go",
-			Right: "l.Protocol == protocolEastWest && !isPublic(a):", Wrong: "false:"},
+			Right: "l.Protocol == protocolEastWest && !isPublicPolicy(a):", Wrong: "false:"},
 	}
 	seeded.Overlay(t, faults...) // fails if the source has changed in these places
 	if !full {

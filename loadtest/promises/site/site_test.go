@@ -91,9 +91,9 @@ func TestMeasureSearch(t *testing.T) {
 	t.Cleanup(server.Close)
 	page := browser.Start(t).NewPage(t)
 
-	page.Go(server.URL + "/concepts/")
+	page.Navigate(server.URL + "/concepts/")
 	page.Wait(`[...document.querySelectorAll("article img")].filter(image => image.naturalWidth > 0).length == 2`)
-	page.See(".md-tabs__link", "Operate")
+	page.WaitForText(".md-tabs__link", "Operate")
 	for _, search := range searches {
 		if found := firstHit(page, search[0]); !strings.HasPrefix(found, "/"+search[1]+"/") {
 			t.Errorf("a search for %q finds %s first, want %s.md", search[0], found, search[1])

@@ -1,8 +1,8 @@
-// Package attach decides which policy applies to an object (GEP-713). It is the same for all kinds of policies.
+// Package attach decides which policy applies to an object (GEP-713). The rules are the same for all kinds of policies.
 //
-// A policy targets objects of its own namespace, or sections of them: listeners, rules, ports. Of several policies of
-// one kind with the same target, the oldest wins, unless the kind adds up. A policy for a section replaces those
-// for the whole object.
+// A policy targets objects in its own namespace, or sections of them: listeners, rules or ports. If several policies of
+// one kind have the same target, the oldest wins, unless policies of that kind are additive. A policy for a section
+// replaces the policies for the whole object.
 package attach
 
 import (
@@ -17,14 +17,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Target is an object, or a section of one.
+// Target is an object, or a section of an object.
 type Target struct {
 	Group, Kind, Name string
-	Section           string // "" = the whole object
+	Section           string // empty for the whole object
 }
 
-// Whole returns the object that a target belongs to.
-func (t Target) Whole() Target {
+// WithoutSection returns the object that a target belongs to.
+func (t Target) WithoutSection() Target {
 	t.Section = ""
 	return t
 }
@@ -43,16 +43,16 @@ type Policy struct {
 	Created time.Time
 	Targets []Target
 	Spec    any
-	// Unreadable says why the newest version cannot be decoded, "" = it can. Spec is then an earlier one, or empty if
-	// Unknown is set or the policy restricts access.
-	Unreadable string
-	Unknown    bool
+	// Unreadable says why the newest version cannot be decoded, and is empty if it can. For an unreadable policy, Spec
+	// is an earlier version. Spec is empty instead if SpecUnknown is set or the policy restricts access.
+	Unreadable  string
+	SpecUnknown bool
 }
 
 // Candidates are the policies of one kind that target an object or its sections.
 type Candidates []*Policy
 
-// Winner returns the policy that has precedence for exactly this target, nil = none has the target.
+// Winner returns the policy that has precedence for exactly this target, or nil if no policy has the target.
 func (c Candidates) Winner(t Target) (winner *Policy) {
 	for _, p := range c {
 		if slices.Contains(p.Targets, t) && (winner == nil || compareAge(p, winner) < 0) {
@@ -73,9 +73,10 @@ func (c Candidates) All(t Target) (out []*Policy) {
 	return out
 }
 
-// Effective returns the policy that applies to a section: its own, or else that of the whole object; nil = none.
+// Effective returns the policy that applies to a section: the section's own policy, or else the policy of the whole
+// object. It returns nil if there is neither.
 func (c Candidates) Effective(t Target) *Policy {
-	return cmp.Or(c.Winner(t), c.Winner(t.Whole()))
+	return cmp.Or(c.Winner(t), c.Winner(t.WithoutSection()))
 }
 
 func compareAge(a, b *Policy) int {
@@ -85,18 +86,18 @@ func compareAge(a, b *Policy) int {
 // Outcome says whether a policy applies to one of its targets.
 type Outcome struct {
 	Target
-	Problem   *record.Problem // why it does not, nil = it does
-	Overruled bool            // the reason is another policy
+	Problem   *record.Problem // why the policy does not apply; nil if it applies
+	Overruled bool            // another policy takes precedence
 }
 
-// Judge returns the outcome for each target of a policy. refuse returns why a target cannot have such a policy at all,
-// nil = it can. rivals returns the candidates for a target, or none if policies of the kind add up.
+// Judge returns the outcome for each target of a policy. refuse returns why a target cannot have this kind of policy at
+// all, or nil if it can. rivals returns the candidates for a target, or none if policies of this kind are additive.
 func Judge(p *Policy, refuse func(Target) *record.Problem, rivals func(Target) Candidates) (out []Outcome) {
 	for _, t := range p.Targets {
 		o := Outcome{Target: t, Problem: refuse(t)}
 		if o.Problem == nil {
 			if winner := rivals(t).Winner(t); winner != nil && winner.Object != p.Object {
-				o.Overruled, o.Problem = true, Refusal(gatewayv1.PolicyReasonConflicted,
+				o.Overruled, o.Problem = true, NotAccepted(gatewayv1.PolicyReasonConflicted,
 					"%s %s takes precedence for %s %s: remove one of the two", winner.Object.Kind, winner.Object.Name,
 					t.Kind, t.Name)
 			}
@@ -106,8 +107,8 @@ func Judge(p *Policy, refuse func(Target) *record.Problem, rivals func(Target) C
 	return out
 }
 
-// Problems returns the problems of outcomes. If the policy still applies to some target, their condition is
-// PartiallyInvalid.
+// Problems returns the problems of the outcomes. If the policy still applies to at least one target, the problems have
+// the condition PartiallyInvalid.
 func Problems(outcomes []Outcome) (out []record.Problem) {
 	partly := slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Problem == nil })
 	for _, o := range outcomes {
@@ -122,13 +123,13 @@ func Problems(outcomes []Outcome) (out []record.Problem) {
 	return out
 }
 
-// Refusal returns a problem that keeps a policy from being accepted.
-func Refusal(reason gatewayv1.PolicyConditionReason, format string, args ...any) *record.Problem {
+// NotAccepted returns a problem that keeps a policy from being accepted.
+func NotAccepted(reason gatewayv1.PolicyConditionReason, format string, args ...any) *record.Problem {
 	return &record.Problem{Condition: string(gatewayv1.PolicyConditionAccepted), Reason: string(reason), Rule: -1,
 		Message: fmt.Sprintf(format, args...)}
 }
 
 // NotFound returns the problem of a target that does not exist, or is of the wrong kind.
 func NotFound(format string, args ...any) *record.Problem {
-	return Refusal(gatewayv1.PolicyReasonTargetNotFound, format, args...)
+	return NotAccepted(gatewayv1.PolicyReasonTargetNotFound, format, args...)
 }

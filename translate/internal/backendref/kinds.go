@@ -1,67 +1,71 @@
 // Package backendref declares the kinds of objects that a backendRef may name, and the names of backends. Code that
-// treats kinds differently asks the table of kinds, so that a new kind is a new row and needs no search.
+// treats kinds differently looks them up in the table of kinds, so adding a kind means adding one row, without
+// searching the code.
 package backendref
 
 import "slices"
 
-// Kind is a row of the table. It is read-only. No answer has a default: a test fails for a zero field, and for a map
-// that lacks a key.
+// Kind describes one kind of backend. It is read-only. No property has a default: a test fails if a field is zero, or
+// if a map lacks a key.
 type Kind struct {
 	Name  string
 	Group string // "" is the core group
 
-	Endpoints Source
-	// NeedsPort says whether the name of a backend has the port of its reference. Otherwise the object has one port,
-	// and names have the port 0. The kind's own check decides whether a reference without a port is refused.
-	NeedsPort Answer
+	Endpoints EndpointSource
+	// NeedsPort says whether the name of a backend includes the port of its reference. Otherwise the object has only
+	// one port, and names have port 0. The kind's own validation decides whether a reference without a port is
+	// rejected.
+	NeedsPort YesNo
 	// NeedsObject says whether a reference is valid only while the object exists in the same cluster.
-	NeedsObject Answer
+	NeedsObject YesNo
 	// CrossNamespace says whether a ReferenceGrant lets objects of other namespaces use the backend.
-	CrossNamespace Answer
-	// HasStatus says whether Fleetgate writes a status like a policy's, from a policy record.
-	HasStatus Answer
-	// VirtualHost says whether the backend may be one of many sites at its address, so that auth checks need its host.
-	VirtualHost Answer
-	// StandIn says whether `fleetgate translate` may assume an object that the manifests lack.
-	StandIn Answer
+	CrossNamespace YesNo
+	// HasStatus says whether Fleetgate writes a policy-style status to the object, from a policy record.
+	HasStatus YesNo
+	// VirtualHost says whether the backend may be one of many sites at its address, so that auth checks need its
+	// hostname.
+	VirtualHost YesNo
+	// StandIn says whether `fleetgate translate` may assume that an object exists although the manifests lack it.
+	StandIn YesNo
 
-	// Refusals says for each use why the kind cannot serve it, and what to do. "" = it can.
-	Refusals map[Use]string
-	// Policies says for each kind of policy whether it may target an object.
-	Policies map[string]Answer
-	// Settings says for each backend field of a TrafficPolicy whether it applies.
-	Settings map[string]Answer
+	// WhyUnusable says for each use why the kind cannot serve it, and what to do. An empty string means that it can.
+	WhyUnusable map[Use]string
+	// Policies says for each kind of policy whether it may target an object of this kind.
+	Policies map[string]YesNo
+	// Settings says for each backend field of a TrafficPolicy whether the field applies to this kind.
+	Settings map[string]YesNo
 }
 
-// Answer is yes or no. The zero value is neither.
-type Answer uint8
+// YesNo is a boolean whose zero value is neither Yes nor No, so that a test can find unset fields.
+type YesNo uint8
 
-// The answers.
+// The values of YesNo.
 const (
-	Yes Answer = iota + 1
+	Yes YesNo = iota + 1
 	No
 )
 
-// Source says where the endpoints of a backend come from.
-type Source uint8
+// EndpointSource says where the endpoints of a backend come from.
+type EndpointSource uint8
 
-// The sources.
+// The values of EndpointSource.
 const (
 	// FromSlices means the EndpointSlices that Kubernetes keeps for the object.
-	FromSlices Source = iota + 1
-	// FromSelector means the EndpointSlices of a Service that Fleetgate creates for the object, unless it names a host.
+	FromSlices EndpointSource = iota + 1
+	// FromSelector means the EndpointSlices of a Service that Fleetgate creates for the object, unless the object names
+	// a host.
 	FromSelector
 	// FromExports means the Services of the same name that member clusters export. Assembly merges their endpoints.
 	FromExports
 )
 
-// Use is what refers to a backend.
+// Use says what kind of route, filter or policy refers to a backend.
 type Use uint8
 
-// The uses.
+// The values of Use.
 const (
 	UseHTTP         Use = iota // an HTTPRoute
-	UseGRPC                    // a GRPCRoute, or a collector of traces
+	UseGRPC                    // a GRPCRoute, or a trace collector
 	UseTCP                     // a TCPRoute or a TLSRoute
 	UseUDP                     // a UDPRoute
 	UseMirror                  // a RequestMirror filter
@@ -70,16 +74,16 @@ const (
 	useCount
 )
 
-// The rows.
+// These are the supported kinds of backends.
 var (
 	Service = &Kind{
 		Name: "Service", Group: "", Endpoints: FromSlices,
 		NeedsPort: Yes, NeedsObject: Yes, CrossNamespace: Yes, HasStatus: No, VirtualHost: No, StandIn: Yes,
-		Refusals: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
+		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: ""},
-		Policies: map[string]Answer{"TrafficPolicy": Yes, "XBackendTrafficPolicy": Yes, "BackendTLSPolicy": Yes,
+		Policies: map[string]YesNo{"TrafficPolicy": Yes, "XBackendTrafficPolicy": Yes, "BackendTLSPolicy": Yes,
 			"AccessPolicy": No, "XTelemetryPolicy": No},
-		Settings: map[string]Answer{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
+		Settings: map[string]YesNo{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
 			"circuitBreaker": Yes, "loadBalancing": Yes, "healthCheck": Yes, "outlierDetection": Yes,
 			"proxyProtocol": Yes, "unverifiedTLS": Yes, "sendTo": Yes},
 	}
@@ -87,53 +91,53 @@ var (
 	XBackend = &Kind{
 		Name: "XBackend", Group: "gateway.networking.x-k8s.io", Endpoints: FromSelector,
 		NeedsPort: No, NeedsObject: Yes, CrossNamespace: No, HasStatus: Yes, VirtualHost: Yes, StandIn: No,
-		Refusals: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseMirror: "", UseExternalAuth: "",
+		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: "", UseUDP: "supports only TCP: name it in another kind of route"},
-		Policies: map[string]Answer{"TrafficPolicy": Yes, "XBackendTrafficPolicy": Yes, "BackendTLSPolicy": No,
+		Policies: map[string]YesNo{"TrafficPolicy": Yes, "XBackendTrafficPolicy": Yes, "BackendTLSPolicy": No,
 			"AccessPolicy": No, "XTelemetryPolicy": No},
-		Settings: map[string]Answer{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
+		Settings: map[string]YesNo{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
 			"circuitBreaker": Yes, "loadBalancing": Yes, "healthCheck": Yes, "outlierDetection": Yes,
 			"proxyProtocol": Yes, "unverifiedTLS": No, "sendTo": No},
 	}
-	// ServiceImport detects lost clusters by itself, and its endpoints may be east-west Gateways. It therefore takes no
-	// setting that judges endpoints or changes what they receive.
+	// ServiceImport detects lost clusters by itself, and its endpoints may be east-west Gateways. It therefore accepts
+	// no setting that checks the health of endpoints or changes what they receive.
 	ServiceImport = &Kind{
 		Name: "ServiceImport", Group: "multicluster.x-k8s.io", Endpoints: FromExports,
 		NeedsPort: Yes, NeedsObject: No, CrossNamespace: Yes, HasStatus: No, VirtualHost: No, StandIn: Yes,
-		Refusals: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
+		WhyUnusable: map[Use]string{UseHTTP: "", UseGRPC: "", UseTCP: "", UseUDP: "", UseMirror: "", UseExternalAuth: "",
 			UseForwardAuth: ""},
-		Policies: map[string]Answer{"TrafficPolicy": No, "XBackendTrafficPolicy": No, "BackendTLSPolicy": No,
+		Policies: map[string]YesNo{"TrafficPolicy": No, "XBackendTrafficPolicy": No, "BackendTLSPolicy": No,
 			"AccessPolicy": No, "XTelemetryPolicy": No},
-		Settings: map[string]Answer{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
+		Settings: map[string]YesNo{"connectTimeout": Yes, "connectionIdleTimeout": Yes, "tcpKeepalive": Yes,
 			"circuitBreaker": Yes, "loadBalancing": Yes, "healthCheck": No, "outlierDetection": No,
 			"proxyProtocol": No, "unverifiedTLS": No, "sendTo": No},
 	}
 )
 
-// table is in the order in which messages list the kinds.
-var table = []*Kind{Service, XBackend, ServiceImport}
+// allKinds is the table of kinds, in the order in which messages list them.
+var allKinds = []*Kind{Service, XBackend, ServiceImport}
 
-var none Kind
+var unknownKind Kind
 
 // All returns all kinds.
-func All() []*Kind { return slices.Clone(table) }
+func All() []*Kind { return slices.Clone(allKinds) }
 
-// Named returns the kind of a name. For another name, it returns a kind without any answer.
+// Named returns the kind with the given name. For an unknown name, it returns a Kind whose fields are all zero.
 func Named(name string) *Kind {
-	for _, k := range table {
+	for _, k := range allKinds {
 		if k.Name == name {
 			return k
 		}
 	}
-	return &none
+	return &unknownKind
 }
 
-// Find returns the kind that a reference names, and reports whether that is a kind of backend.
+// Find returns the kind with the given group and name, and reports whether it is a kind of backend.
 func Find(group, name string) (*Kind, bool) {
-	if k := Named(name); k != &none && k.Group == group {
+	if k := Named(name); k != &unknownKind && k.Group == group {
 		return k, true
 	}
-	return &none, false
+	return &unknownKind, false
 }
 
 // HasOwnEndpoints reports whether the endpoints are compiled from objects of the backend's own cluster.
@@ -144,7 +148,7 @@ func (k *Kind) HasOwnEndpoints() bool {
 // IsImport reports whether the endpoints come from the exports of member clusters.
 func (k *Kind) IsImport() bool { return k.Endpoints == FromExports }
 
-// IsTarget reports whether any kind of policy may target an object.
+// IsTarget reports whether any kind of policy may target an object of this kind.
 func (k *Kind) IsTarget() bool {
 	for _, may := range k.Policies {
 		if may == Yes {

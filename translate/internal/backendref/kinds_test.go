@@ -34,7 +34,7 @@ func TestEveryQuestionIsAnswered(t *testing.T) {
 			}
 		}
 		for use := range backendref.UseCount {
-			if _, ok := k.Refusals[use]; !ok {
+			if _, ok := k.WhyUnusable[use]; !ok {
 				t.Errorf("%s has no answer for use %d", k.Name, use)
 			}
 		}
@@ -43,7 +43,7 @@ func TestEveryQuestionIsAnswered(t *testing.T) {
 	}
 }
 
-func checkAnswers(t *testing.T, kind string, answers map[string]backendref.Answer, questions []string) {
+func checkAnswers(t *testing.T, kind string, answers map[string]backendref.YesNo, questions []string) {
 	t.Helper()
 	got, want := slices.Sorted(maps.Keys(answers)), slices.Sorted(slices.Values(questions))
 	if !slices.Equal(got, want) || slices.Contains(slices.Collect(maps.Values(answers)), 0) {

@@ -11,18 +11,18 @@ import (
 // retry policy.
 const (
 	ConsumerAuto = "auto" // the appProtocol of the Service port decides
-	// ConsumerOwnRetry is like ConsumerAuto, but without the default retry policy: the requests have one of their own,
-	// or must not be retried. Envoy would prefer the cluster's policy to the route's.
+	// ConsumerOwnRetry is like ConsumerAuto, but without the default retry policy. The requests have their own retry
+	// policy, or must not be retried. Envoy would prefer the cluster's policy to the route's.
 	ConsumerOwnRetry = "own-retry"
 	ConsumerH2       = "h2"  // HTTP/2 with prior knowledge: gRPC
 	ConsumerTCP      = "tcp" // a stream of bytes: assembly creates a cluster for each listener
-	ConsumerUDP      = "udp" // datagrams, in the same way
+	ConsumerUDP      = "udp" // datagrams: assembly creates a cluster for each listener
 )
 
 // Consumers lists all consumers, in the order in which records list them. It is read-only.
 var Consumers = []string{ConsumerAuto, ConsumerOwnRetry, ConsumerH2, ConsumerTCP, ConsumerUDP}
 
-// A role marks the backend of a server that Envoy calls by itself.
+// A role marks a backend as a server that Envoy calls by itself, such as an authorization server.
 const (
 	RoleServer  = "server"  // Envoy calls the backend directly, as for ExternalAuth
 	RoleForward = "forward" // Envoy calls the backend through the forward-auth listener
@@ -30,18 +30,19 @@ const (
 
 const mirrorSuffix = "-mirror"
 
-// Name is the name of the records of a backend and its endpoints, and the end of the name of its Envoy cluster:
+// Name is the name of the records of a backend and its endpoints. It is also the last part of the name of the backend's
+// Envoy cluster. Its form is:
 //
 //	[Kind:]object/port[/policy...|/role]/consumer[-mirror]
 //
-// It is plain text and no hash, because the shard that compiles a backend knows only the name. Names are stored, and
-// replicas of other releases read them, so their form never changes.
+// The name is plain text and not a hash, because the shard that compiles a backend knows only the name. Names are
+// stored, and replicas of other releases read them, so their form never changes.
 type Name struct {
-	Kind     string // the name of a Kind; the text leaves out Service
+	Kind     string // the name of a Kind; the text form omits "Service"
 	Object   string // contains no slash
 	Port     int32  // 0 if the object specifies the port
-	Role     string // "" = the backend is no server; a name with a role has no policies
-	Consumer string // "" = the name stands for all backends of the object, and has no further fields
+	Role     string // empty unless the backend is a server; a name with a role has no policies
+	Consumer string // if empty, the name stands for all backends of the object, and has no further fields
 	Mirror   bool   // the backend receives only copies of requests
 
 	policies string // each is "namespace:name" or "namespace:name:rule"; slashes separate them
@@ -50,11 +51,11 @@ type Name struct {
 // Policy is a TrafficPolicy of a route or a rule whose settings need a variant of the backend.
 type Policy struct {
 	Namespace, Name string
-	Rule            string // "" = the policy targets the whole route
+	Rule            string // empty if the policy targets the whole route
 }
 
 // Parse reverses Name.String, and does not allocate. ok is false unless the text names one backend that this release
-// can compile. The fields that could be read are set even then.
+// can compile. Even if ok is false, the fields that could be read are set.
 func Parse(text string) (n Name, ok bool) {
 	var port, variant string
 	n.Kind, n.Object, port, variant = Labels(text)
@@ -73,7 +74,8 @@ func Parse(text string) (n Name, ok bool) {
 }
 
 func parsePort(text string) (port int32, valid bool) {
-	if text == "" || text[0] > '9' { // the name of another kind of record, for which strconv would allocate an error
+	// The text belongs to another kind of record. Return early, because strconv would allocate an error.
+	if text == "" || text[0] > '9' {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
@@ -101,7 +103,7 @@ func (n Name) String() string {
 	return string(b)
 }
 
-// WithPolicy returns the name with one more policy, which is more specific than the earlier ones.
+// WithPolicy returns the name with one more policy, which is more specific than the policies already in the name.
 func (n Name) WithPolicy(p Policy) Name {
 	slash, colon := "/", ":"
 	if n.policies == "" {
@@ -149,7 +151,7 @@ func (n Name) Use() Use {
 	return UseHTTP
 }
 
-// Target returns the name that stands for all backends of an object, which is what policies target.
+// Target returns the name that stands for all backends of an object. Policies target that name.
 func Target(kind, object string) string {
 	if kind == Service.Name {
 		return object
@@ -157,13 +159,13 @@ func Target(kind, object string) string {
 	return kind + ":" + object
 }
 
-// TargetOf returns the Target with which the text of a name begins, and does not allocate.
+// TargetOf returns the Target at the start of a name's text form. It does not allocate.
 func TargetOf(text string) string {
 	target, _, _ := strings.Cut(text, "/")
 	return target
 }
 
-// Labels cuts the text of a name into the labels of metrics. variant is all that follows the port.
+// Labels splits the text form of a name into metric labels. variant is everything after the port.
 func Labels(text string) (kind, object, port, variant string) {
 	target, rest, _ := strings.Cut(text, "/")
 	port, variant, _ = strings.Cut(rest, "/")
@@ -174,8 +176,8 @@ func Labels(text string) (kind, object, port, variant string) {
 	return kind, object, port, variant
 }
 
-// CutCluster cuts the result of record.ClusterName into the member cluster and the namespace, which stay escaped, and
-// the text of a name. ok is false for an Envoy cluster that has fewer parts.
+// CutCluster splits the result of record.ClusterName into the member cluster, the namespace, and the text form of a
+// Name. The member cluster and the namespace stay escaped. ok is false if the Envoy cluster's name has fewer parts.
 func CutCluster(cluster string) (member, namespace, text string, ok bool) {
 	member, rest, _ := strings.Cut(cluster, "/")
 	namespace, text, ok = strings.Cut(rest, "/")

@@ -11,10 +11,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// A rule that denies by a claim admits everybody if the provider never sends that claim. But providers also leave a
-// list out for the users who have no entry in it. Only the author knows which is the case, so the status asks.
+// A rule that denies by a claim allows everybody if the provider never sends that claim. But providers also omit a list
+// claim for users who have no entry in it. Only the policy's author knows which case applies, so the status asks the
+// author to set absentClaims.
 
-// checkAbsentClaims notes the Deny rules about claims whose author has not said what an absent claim means.
+// checkAbsentClaims validates the absentClaims field. If the field is unset and a Deny rule matches on claims, it adds
+// a notice.
 func checkAbsentClaims(g *Guard) error {
 	switch choice := g.Spec.AbsentClaims; {
 	case choice == v1alpha1.AbsentMatch && !g.Allows(format.RequiredClaims):
@@ -27,7 +29,7 @@ func checkAbsentClaims(g *Guard) error {
 		names := comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denyingRules(g.Spec)})
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		if len(names) > 0 {
-			g.notice("rules", fmt.Sprintf("a token or session without the claim "+
+			g.addNotice("rules", fmt.Sprintf("a token or session without the claim "+
 				"%.200s is not denied, so nobody is if the provider does not send it: set absentClaims to Match to "+
 				"deny them, or to Ignore", strings.Join(names, " or ")))
 		}
@@ -41,11 +43,12 @@ func denyingRules(spec *v1alpha1.AccessPolicySpec) []v1alpha1.AccessRule {
 	})
 }
 
-// lacksClaim holds for a request whose token or session has no value at a path. Every token has iss, and every session
-// has sub.
+// lacksClaim returns the condition that a request has a token or session without a value at path. It detects a token by
+// the iss claim and a session by the sub claim, which are always present.
 func (g *Guard) lacksClaim(path []string) condition {
 	null := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_NullMatch_{
 		NullMatch: &matcherv3.ValueMatcher_NullMatch{}}}
-	return allOf(oneOf(g.claimMatches([]string{"iss"}, anything()), g.claimMatches([]string{"sub"}, anything())),
-		oneOf(not(g.claimMatches(path, anything())), g.claimMatches(path, null)))
+	return allOf(
+		anyOf(g.claimMatches([]string{"iss"}, presentMatcher()), g.claimMatches([]string{"sub"}, presentMatcher())),
+		anyOf(not(g.claimMatches(path, presentMatcher())), g.claimMatches(path, null)))
 }

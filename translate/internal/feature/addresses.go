@@ -16,37 +16,38 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addAddresses answers 403 to clients with other addresses. The address is that which the connection manager has
-// determined from the trusted proxies.
+// addAddresses answers 403 to clients whose address the policy does not allow. It uses the client address that the
+// connection manager has determined from the trusted proxies.
 func addAddresses(g *Guard) (err error) {
 	in := g.Spec.Addresses
 	if in == nil {
 		return nil
 	}
 	g.Addresses = &record.Addresses{}
-	if g.Addresses.Allow, err = ranges("allow", in.Allow); err != nil {
+	if g.Addresses.Allow, err = parseRanges("allow", in.Allow); err != nil {
 		return err
 	}
-	if g.Addresses.Deny, err = ranges("deny", in.Deny); err != nil {
+	if g.Addresses.Deny, err = parseRanges("deny", in.Deny); err != nil {
 		return err
 	}
-	if g.Spec.Satisfy == v1alpha1.SatisfyAny { // allow is then a way to enter: see withoutLogin
+	// The allow list is then an alternative to authentication: see anonymousConditions.
+	if g.Spec.Satisfy == v1alpha1.SatisfyAny {
 		g.Addresses.Allow = nil
 	}
 	all := []*rbacv3.Principal{{Identifier: &rbacv3.Principal_Any{Any: true}}}
 	if len(g.Addresses.Allow) > 0 {
-		all = append(all, within(g.Addresses.Allow))
+		all = append(all, clientInRanges(g.Addresses.Allow))
 		g.describe("addresses.allow", strings.Join(in.Allow, ", "))
 	}
 	if len(in.Deny) > 0 {
-		all = append(all, not(widely.addresses(g.Addresses.Deny)))
+		all = append(all, not(broadMatch.addressCondition(g.Addresses.Deny)))
 		g.describe("addresses.deny", strings.Join(in.Deny, ", "))
 	}
-	g.demand("addresses", all...)
+	g.requireAll("addresses", all...)
 	return nil
 }
 
-func ranges(field string, in []string) (out []netip.Prefix, _ error) {
+func parseRanges(field string, in []string) (out []netip.Prefix, _ error) {
 	for i, text := range in {
 		p, err := netip.ParsePrefix(text)
 		if a, notAddress := netip.ParseAddr(text); notAddress == nil && a.Zone() == "" {
@@ -60,15 +61,16 @@ func ranges(field string, in []string) (out []netip.Prefix, _ error) {
 	return out, nil
 }
 
-// addresses returns the condition that the client is within some ranges. An unknown client may be within any of them.
-func (r reading) addresses(ranges []netip.Prefix) condition {
-	if r == widely {
+// addressCondition returns the condition that the client's address is in one of the ranges. A broad match also includes
+// clients with an unknown address, because they may be in any range.
+func (r matchMode) addressCondition(ranges []netip.Prefix) condition {
+	if r == broadMatch {
 		ranges = append(slices.Clip(ranges), netip.PrefixFrom(oneform.UnknownClient, oneform.UnknownClient.BitLen()))
 	}
-	return within(ranges)
+	return clientInRanges(ranges)
 }
 
-func within(ranges []netip.Prefix) *rbacv3.Principal {
+func clientInRanges(ranges []netip.Prefix) *rbacv3.Principal {
 	set := &rbacv3.Principal_Set{}
 	for _, r := range ranges {
 		set.Ids = append(set.Ids, &rbacv3.Principal{Identifier: &rbacv3.Principal_RemoteIp{RemoteIp: &corev3.CidrRange{
@@ -77,8 +79,8 @@ func within(ranges []netip.Prefix) *rbacv3.Principal {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_OrIds{OrIds: set}}
 }
 
-// require returns a filter that answers 403 unless all conditions hold.
-func require(name string, all []*rbacv3.Principal) *httprbacv3.RBAC {
+// rbacFilter returns an RBAC filter that answers 403 unless all conditions hold.
+func rbacFilter(name string, all []*rbacv3.Principal) *httprbacv3.RBAC {
 	return &httprbacv3.RBAC{Rules: &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{name: {
 		Permissions: []*rbacv3.Permission{{Rule: &rbacv3.Permission_Any{Any: true}}},
 		Principals: []*rbacv3.Principal{{

@@ -18,11 +18,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// backendFields are the fields of a TrafficPolicy that concern connections to backends. Each function returns a patch
-// for envoy.Tune, or nil unless its field is set.
+// backendFields lists the TrafficPolicy fields that configure connections to backends. Each function returns a cluster
+// patch for envoy.Tune, or nil if its field is unset.
 var backendFields = []struct {
-	name string
-	read func(*v1alpha1.BackendSettings, *backendField) *clusterv3.Cluster
+	name    string
+	compile func(*v1alpha1.BackendSettings, *fieldParser) *clusterv3.Cluster
 }{
 	{record.FieldConnectTimeout, connectTimeout},
 	{record.FieldIdleTimeout, connectionIdleTimeout},
@@ -34,14 +34,14 @@ var backendFields = []struct {
 	{record.FieldProxyProtocol, proxyProtocol},
 }
 
-// none is the value by which a field lifts the setting of a less specific policy.
-const none = "None"
+// valueNone is the field value that cancels the setting of a less specific policy.
+const valueNone = "None"
 
-// Backend returns the settings of a TrafficPolicy for backends. A field with a problem is left out.
-func Backend(spec *v1alpha1.BackendSettings) (out []record.Setting, problems []record.Problem) {
+// CompileBackend compiles the backend settings of a TrafficPolicy. It omits invalid fields and returns their problems.
+func CompileBackend(spec *v1alpha1.BackendSettings) (out []record.Setting, problems []record.Problem) {
 	for _, field := range backendFields {
-		var f backendField
-		patch := field.read(spec, &f)
+		var f fieldParser
+		patch := field.compile(spec, &f)
 		if patch == nil && f.err == nil {
 			continue
 		}
@@ -50,51 +50,51 @@ func Backend(spec *v1alpha1.BackendSettings) (out []record.Setting, problems []r
 			problems = append(problems, problemOf(field.name, err))
 			continue
 		}
-		out = append(out, record.Setting{Field: field.name, Value: cmp.Or(strings.Join(f.words, ", "), none),
+		out = append(out, record.Setting{Field: field.name, Value: cmp.Or(strings.Join(f.description, ", "), valueNone),
 			Cluster: b})
 	}
 	return out, problems
 }
 
-// backendField collects the description and the first error of one field. It checks the bounds of the schema again,
-// because they protect proxies and Services that others own, and a cluster may have another version of the CRD.
-type backendField struct {
-	words []string
-	err   error
+// fieldParser collects the description and the first error of one field. It checks the schema's bounds again, because
+// the bounds protect proxies and Services of other owners, and a cluster may have another version of the CRD.
+type fieldParser struct {
+	description []string
+	err         error
 }
 
-func (f *backendField) say(name string, value any) {
-	f.words = append(f.words, strings.TrimSpace(fmt.Sprint(name, " ", value)))
+func (f *fieldParser) describe(name string, value any) {
+	f.description = append(f.description, strings.TrimSpace(fmt.Sprint(name, " ", value)))
 }
 
-func (f *backendField) fail(format string, args ...any) {
+func (f *fieldParser) fail(format string, args ...any) {
 	f.err = cmp.Or(f.err, fmt.Errorf(format, args...))
 }
 
-func (f *backendField) keep(err error) { f.err = cmp.Or(f.err, err) }
+func (f *fieldParser) recordError(err error) { f.err = cmp.Or(f.err, err) }
 
-// duration reads a duration, which is usual if it is left out.
-func (f *backendField) duration(name string, in v1alpha1.BackendDuration,
+// duration parses a duration and checks its bounds. It returns usual if in is empty.
+func (f *fieldParser) duration(name string, in v1alpha1.BackendDuration,
 	usual, least, most time.Duration) time.Duration {
 	d, err := time.ParseDuration(cmp.Or(string(in), usual.String()))
 	if err != nil || d < least || d > most {
 		f.fail("%s %q is not valid: write a duration between %v and %v", cmp.Or(name, "the value"), in, least, most)
 	}
-	f.say(name, d)
+	f.describe(name, d)
 	return d
 }
 
-// number reads a number, which is usual if it is left out.
-func (f *backendField) number(name string, in *int32, usual, least, most int32) *wrapperspb.UInt32Value {
+// number checks the bounds of a number and returns it. It returns usual if in is nil.
+func (f *fieldParser) number(name string, in *int32, usual, least, most int32) *wrapperspb.UInt32Value {
 	n := *cmp.Or(in, &usual)
 	if n < least || n > most {
 		f.fail("%s %d is not valid: write a number between %d and %d", name, n, least, most)
 	}
-	f.say(name, n)
+	f.describe(name, n)
 	return wrapperspb.UInt32(uint32(n))
 }
 
-func connectTimeout(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func connectTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	if spec.ConnectTimeout == "" {
 		return nil
 	}
@@ -102,18 +102,18 @@ func connectTimeout(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.
 	return &clusterv3.Cluster{ConnectTimeout: durationpb.New(limit)}
 }
 
-func connectionIdleTimeout(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func connectionIdleTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	if spec.ConnectionIdleTimeout == "" {
 		return nil
 	}
 	limit := f.duration("", spec.ConnectionIdleTimeout, 0, 100*time.Millisecond, time.Hour)
 	out := &clusterv3.Cluster{}
-	f.keep(envoy.PatchOptions(out, &httpv3.HttpProtocolOptions{
+	f.recordError(envoy.PatchOptions(out, &httpv3.HttpProtocolOptions{
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(limit)}}))
 	return out
 }
 
-func tcpKeepalive(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func tcpKeepalive(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.TCPKeepalive
 	if in == nil {
 		return nil
@@ -129,7 +129,7 @@ func tcpKeepalive(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cl
 		}}}
 }
 
-func circuitBreaker(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func circuitBreaker(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.CircuitBreaker
 	if in == nil {
 		return nil
@@ -149,18 +149,18 @@ func circuitBreaker(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.
 		}}}}
 }
 
-func proxyProtocol(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func proxyProtocol(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	if spec.ProxyProtocol == "" {
 		return nil
 	}
-	f.say("", spec.ProxyProtocol)
+	f.describe("", spec.ProxyProtocol)
 	out := &clusterv3.Cluster{}
 	switch spec.ProxyProtocol {
 	case "V1":
 		out.TransportSocket = envoy.ProxySocket(corev3.ProxyProtocolConfig_V1)
 	case "V2":
 		out.TransportSocket = envoy.ProxySocket(corev3.ProxyProtocolConfig_V2)
-	case none:
+	case valueNone:
 	default:
 		f.fail("%q is not supported: use V1, V2 or None", spec.ProxyProtocol)
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// hashTable is the size of a Maglev table, a prime. The shares of up to 160 endpoints are equal within 1%. Envoy fills
-// the table at each change of the endpoints, so users cannot choose a larger one.
-const hashTable = 16381
+// maglevTableSize is the size of a Maglev table, and must be prime. With up to 160 endpoints, their traffic shares
+// differ by at most 1%. Envoy rebuilds the table whenever the endpoints change, so users cannot choose a larger size.
+const maglevTableSize = 16381
 
-func loadBalancing(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func loadBalancing(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.LoadBalancing
 	if in == nil {
 		return nil
 	}
-	f.say("", in.Type)
+	f.describe("", in.Type)
 	var slow *clusterv3.Cluster_SlowStartConfig
 	if in.SlowStart != "" {
 		slow = &clusterv3.Cluster_SlowStartConfig{
@@ -40,8 +40,8 @@ func loadBalancing(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.C
 		out.LbPolicy = clusterv3.Cluster_RANDOM
 	case in.Type == "ConsistentHash" && in.By != nil:
 		out.LbPolicy, out.LbConfig = clusterv3.Cluster_MAGLEV, &clusterv3.Cluster_MaglevLbConfig_{
-			MaglevLbConfig: &clusterv3.Cluster_MaglevLbConfig{TableSize: wrapperspb.UInt64(hashTable)}}
-		f.keep(envoy.PatchOptions(out, &httpv3.HttpProtocolOptions{
+			MaglevLbConfig: &clusterv3.Cluster_MaglevLbConfig{TableSize: wrapperspb.UInt64(maglevTableSize)}}
+		f.recordError(envoy.PatchOptions(out, &httpv3.HttpProtocolOptions{
 			HashPolicy: []*routev3.RouteAction_HashPolicy{hashPolicy(in.By, f)}}))
 	default:
 		f.fail("type %q is not supported: use LeastRequest, RoundRobin, Random, or ConsistentHash with by", in.Type)
@@ -49,8 +49,8 @@ func loadBalancing(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.C
 	return out
 }
 
-func hashPolicy(in *v1alpha1.HashKey, f *backendField) *routev3.RouteAction_HashPolicy {
-	f.say("by "+in.Type, in.Name)
+func hashPolicy(in *v1alpha1.HashKey, f *fieldParser) *routev3.RouteAction_HashPolicy {
+	f.describe("by "+in.Type, in.Name)
 	out := &routev3.RouteAction_HashPolicy{}
 	switch in.Type {
 	case "Header":

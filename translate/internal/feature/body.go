@@ -11,18 +11,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// limitBody answers 413 to requests with a larger body. It skips upgrades, because Envoy counts their messages as the
-// body. An upgrade cannot carry a body past the limit: the backend gets nothing but headers until it has accepted.
+// limitBody answers 413 to requests whose body exceeds maxRequestBody. It skips HTTP upgrades, because Envoy counts
+// their messages as the body. An upgrade cannot bypass the limit: the backend receives only headers until it accepts
+// the upgrade.
 func limitBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	limit := spec.MaxRequestBody
 	switch {
 	case limit == nil:
 		return nil, nil
 	case limit.Sign() == 0:
-		return switchedOff(envoy.BodySlot)
+		return offEffect(envoy.BodySlot)
 	case limit.Sign() < 0:
 		return nil, errors.New("it is negative: write a size such as 10Mi")
-	case limit.AsApproximateFloat64() > 1<<50: // an exact comparison takes as long as the exponent is large
+	case limit.AsApproximateFloat64() > 1<<50: // An exact comparison would be slow for a huge exponent.
 		return nil, errors.New("it is above 1Pi: write 0 for no limit")
 	case limit.CmpInt64(limit.Value()) != 0:
 		return nil, errors.New("it is not a whole number of bytes: write a size such as 10Mi; m means thousandths")

@@ -13,14 +13,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Git and the clients of registries send their password only after a 401 has asked for it. A request without
-// credentials goes to oidc or forward, so their 401 must name the policy's other ways.
+// Git and registry clients send their password only after a 401 response has asked for it. A request without
+// credentials is handled by OIDC or forward authentication, so that 401 must also name the policy's other
+// authentication methods.
 
 func realmOf(in *v1alpha1.Basic) string { return cmp.Or(in.Realm, "Restricted") }
 
-// challenges returns the challenge for a password, "" = none, and that of the other ways. Every 401 must have one (RFC
-// 9110, section 15.5.2), and no scheme is registered for cookies.
-func challenges(a *v1alpha1.Authentication) (password, other string) {
+// authChallenges returns the WWW-Authenticate challenge for Basic authentication ("" if the policy has none) and the
+// challenge for the other methods. Every 401 must have a challenge (RFC 9110, section 15.5.2). No scheme is registered
+// for cookies, so sessions use the unofficial name Cookie.
+func authChallenges(a *v1alpha1.Authentication) (password, other string) {
 	if a.Basic != nil {
 		password = `Basic realm="` + realmOf(a.Basic) + `", charset="UTF-8"`
 	}
@@ -33,14 +35,14 @@ func challenges(a *v1alpha1.Authentication) (password, other string) {
 	return password, "Cookie"
 }
 
-// askForPassword adds the challenge for a password to the 401 of an authorization server, except for a browser, which
-// would show a dialog. Envoy writes no header whose value is empty.
-func askForPassword(g *Guard) {
-	password, _ := challenges(g.Spec.Authentication)
+// addBasicChallenge adds the Basic challenge to the 401 responses of an authorization server. For browsers, which would
+// show a password dialog, the value is empty, and Envoy does not write empty headers.
+func addBasicChallenge(g *Guard) {
+	password, _ := authChallenges(g.Spec.Authentication)
 	if password == "" || !g.Allows(format.Challenges) {
 		return
 	}
-	var escaped strings.Builder // a format could take a part of the realm for its own syntax
+	var escaped strings.Builder // Unescaped, a part of the realm could be parsed as format syntax.
 	for _, c := range []byte(password) {
 		fmt.Fprintf(&escaped, `\x%02x`, c)
 	}
@@ -48,7 +50,7 @@ func askForPassword(g *Guard) {
 		`!('authorization' in request.headers || 'sec-fetch-mode' in request.headers || ` +
 		`request.headers['x-forwarded-proto'] != 'https' && 'user-agent' in request.headers && ` +
 		`request.useragent.startsWith('Mozilla/')) ? '` + escaped.String() + `' : '')%`
-	g.run(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
+	g.addFilters(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
 		ResponseMutations: []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{
 			Append: &corev3.HeaderValueOption{Header: &corev3.HeaderValue{Key: "www-authenticate", Value: value}}}}}}})
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// dropRoundedClaims removes the headers whose claim is, or lists, a number of 2^53 or more. Envoy reads numbers as
-// doubles, so such a header may name another user.
+// dropRoundedClaims removes each claim header whose claim is, or contains, a number of magnitude 2^53 or more. Envoy
+// parses numbers as doubles, so the rounded value may identify another user.
 func dropRoundedClaims(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
 	const exact = 1 << 53
 	between := func(start, end float64) *matcherv3.ValueMatcher {
@@ -24,7 +24,7 @@ func dropRoundedClaims(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
 			DoubleMatch: &matcherv3.DoubleMatcher{MatchPattern: &matcherv3.DoubleMatcher_Range{
 				Range: &typev3.DoubleRange{Start: start, End: end}}}}}
 	}
-	rounded := aloneOrListed(between(exact, math.MaxFloat64), between(-math.MaxFloat64, 1-exact))
+	rounded := valueOrListElement(between(exact, math.MaxFloat64), between(-math.MaxFloat64, 1-exact))
 	var all []*mutationv3.HeaderMutation
 	for _, h := range headers {
 		var path []string
@@ -32,20 +32,21 @@ func dropRoundedClaims(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
 			path = append(path, segment.Key)
 		}
 		f := newFlag(record.Hash(fmt.Appendf(nil, "%s %q", g.payloadKey(), path)))
-		g.run(f.set(map[string]condition{"rounded": g.claimMatches(path, rounded)}))
-		all = append(all, removeIf(f, h.HeaderName)...)
+		g.addFilters(f.setterFilter(map[string]condition{"rounded": g.claimMatches(path, rounded)}))
+		all = append(all, removeHeaderIf(f, h.HeaderName)...)
 	}
 	if len(all) > 0 {
-		g.run(mutate(slices.Insert(all, 0, removal(scratchHeader))...))
+		g.addFilters(mutationFilter(slices.Insert(all, 0, removeHeader(scratchHeader))...))
 	}
 }
 
-// scratchHeader exists only within one filter.
+// scratchHeader is a temporary header that exists only within one header mutation filter.
 const scratchHeader = "x-fleetgate-scratch"
 
-// removeIf removes a header if a flag is set. Envoy has no conditional removal, but it does not write empty values.
-// So the value takes a detour through scratchHeader, which a set flag leaves empty.
-func removeIf(f flag, header string) []*mutationv3.HeaderMutation {
+// removeHeaderIf returns the mutations that remove a header if a flag is set. Envoy has no conditional removal, but it
+// does not write empty values. So the header is removed and then restored from scratchHeader, which is empty if the
+// flag is set.
+func removeHeaderIf(f requestFlag, header string) []*mutationv3.HeaderMutation {
 	write := func(name, value string) *mutationv3.HeaderMutation {
 		return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
 			AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
@@ -56,14 +57,14 @@ func removeIf(f flag, header string) []*mutationv3.HeaderMutation {
 		Header: &corev3.HeaderValue{Key: scratchHeader}}}}
 	return []*mutationv3.HeaderMutation{
 		write(scratchHeader, f.format()), empty, write(scratchHeader, "%REQ("+scratchHeader+"?"+header+")%"),
-		removal(header), write(header, "%REQ("+scratchHeader+")%"), removal(scratchHeader),
+		removeHeader(header), write(header, "%REQ("+scratchHeader+")%"), removeHeader(scratchHeader),
 	}
 }
 
-func removal(header string) *mutationv3.HeaderMutation {
+func removeHeader(header string) *mutationv3.HeaderMutation {
 	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: header}}
 }
 
-func mutate(each ...*mutationv3.HeaderMutation) *headermutationv3.HeaderMutation {
+func mutationFilter(each ...*mutationv3.HeaderMutation) *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{RequestMutations: each}}
 }

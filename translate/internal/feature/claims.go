@@ -20,7 +20,7 @@ func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy
 
 // addClaims answers 403 unless all conditions on claims hold.
 func addClaims(g *Guard) error {
-	all, err := g.claimConditions(g.Spec.Claims, narrowly)
+	all, err := g.claimConditions(g.Spec.Claims, narrowMatch)
 	if len(all) == 0 {
 		return err
 	}
@@ -28,17 +28,17 @@ func addClaims(g *Guard) error {
 		g.describe("claims."+c.Name, strings.Join(c.AnyOf, ", "))
 	}
 	if valueOf(g.Spec.Authentication.JWT).Optional {
-		g.notice("claims", "with jwt.optional, a client passes them by sending "+
+		g.addNotice("claims", "with jwt.optional, a client passes them by sending "+
 			"no token: remove optional, or ask for the claims in a rule that allows")
 	}
-	if g.ways.choices != nil {
-		all = []condition{g.ways.only(allOf(all...), byJWT, byOIDC)}
+	if g.auth.choices != nil {
+		all = []condition{g.auth.onlyFor(allOf(all...), authJWT, authOIDC)}
 	}
-	g.demand("claims", all...)
+	g.requireAll("claims", all...)
 	return nil
 }
 
-func (g *Guard) claimConditions(in []v1alpha1.Claim, r reading) (all []condition, _ error) {
+func (g *Guard) claimConditions(in []v1alpha1.Claim, r matchMode) (all []condition, _ error) {
 	if a := valueOf(g.Spec.Authentication); len(in) > 0 && a.JWT == nil && a.OIDC == nil {
 		return nil, errors.New("only a token has claims: add authentication.jwt or authentication.oidc")
 	}
@@ -47,16 +47,16 @@ func (g *Guard) claimConditions(in []v1alpha1.Claim, r reading) (all []condition
 		if err != nil {
 			return nil, err
 		}
-		matches := g.claimMatches(path, isOrContains(c.AnyOf))
-		if r == widely && g.Spec.AbsentClaims == v1alpha1.AbsentMatch {
-			matches = oneOf(matches, g.lacksClaim(path))
+		matches := g.claimMatches(path, equalsOrContains(c.AnyOf))
+		if r == broadMatch && g.Spec.AbsentClaims == v1alpha1.AbsentMatch {
+			matches = anyOf(matches, g.lacksClaim(path))
 		}
 		all = append(all, matches)
 	}
 	return all, nil
 }
 
-// comparedClaims returns the names of the claims that any condition of a policy is about.
+// comparedClaims returns the names of all claims that the policy's conditions match on.
 func comparedClaims(spec *v1alpha1.AccessPolicySpec) (names []string) {
 	all := slices.Clip(spec.Claims)
 	for _, rule := range spec.Rules {
@@ -71,12 +71,13 @@ func comparedClaims(spec *v1alpha1.AccessPolicySpec) (names []string) {
 	return names
 }
 
-// claimMatches is about a claim of the token that the policy has validated. It does not hold without a token.
+// claimMatches returns the condition that a claim matches value, in the token that this policy has validated. The
+// condition is false for a request without a token.
 func (g *Guard) claimMatches(path []string, value *matcherv3.ValueMatcher) condition {
-	return holds(metadataAt(payloadNamespace, append([]string{g.payloadKey()}, path...), value))
+	return hasMetadata(metadataMatcher(payloadNamespace, append([]string{g.payloadKey()}, path...), value))
 }
 
-// splitClaim returns the keys that lead from a token's payload to a claim: see v1alpha1.Claim.
+// splitClaim splits a claim name into the path of keys within a token's payload. See v1alpha1.Claim for the syntax.
 func splitClaim(name string) ([]string, error) {
 	const dot = "\x00"
 	path := []string{strings.ReplaceAll(name, `\.`, dot)}
@@ -92,8 +93,9 @@ func splitClaim(name string) ([]string, error) {
 	return path, nil
 }
 
-// isOrContains matches one of some values, or a list with one. Values also match the boolean or integer they spell.
-func isOrContains(values []string) *matcherv3.ValueMatcher {
+// equalsOrContains matches a claim that equals one of the values, or a list that contains one of them. A value such as
+// "true" or "42" also matches the corresponding boolean or integer.
+func equalsOrContains(values []string) *matcherv3.ValueMatcher {
 	var each []*matcherv3.ValueMatcher
 	for _, v := range values {
 		each = append(each, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{
@@ -102,25 +104,25 @@ func isOrContains(values []string) *matcherv3.ValueMatcher {
 			each = append(each,
 				&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: v == "true"}})
 		}
-		// Envoy reads numbers as doubles, in which larger integers equal their neighbours.
+		// Envoy parses numbers as doubles, which cannot tell larger integers from their neighbours.
 		if n, err := strconv.ParseInt(v, 10, 53); err == nil && strconv.FormatInt(n, 10) == v {
 			number := &matcherv3.DoubleMatcher{MatchPattern: &matcherv3.DoubleMatcher_Exact{Exact: float64(n)}}
 			each = append(each,
 				&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{DoubleMatch: number}})
 		}
 	}
-	return aloneOrListed(each...)
+	return valueOrListElement(each...)
 }
 
-// aloneOrListed matches what one of some matchers does, or a list with such a value.
-func aloneOrListed(each ...*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
+// valueOrListElement matches a value that satisfies any of the matchers, or a list that contains such a value.
+func valueOrListElement(each ...*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 	inList := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_ListMatch{
-		ListMatch: &matcherv3.ListMatcher{MatchPattern: &matcherv3.ListMatcher_OneOf{OneOf: anyValue(each)}}}}
-	return anyValue(append(slices.Clip(each), inList))
+		ListMatch: &matcherv3.ListMatcher{MatchPattern: &matcherv3.ListMatcher_OneOf{OneOf: orMatcher(each)}}}}
+	return orMatcher(append(slices.Clip(each), inList))
 }
 
-// anyValue matches what one of some matchers does. Envoy rejects an alternative of one.
-func anyValue(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
+// orMatcher matches a value that satisfies any of the matchers. Envoy rejects an OrMatcher with a single element.
+func orMatcher(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 	if len(each) == 1 {
 		return each[0]
 	}
@@ -128,16 +130,18 @@ func anyValue(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 		OrMatch: &matcherv3.OrMatcher{ValueMatchers: each}}}
 }
 
-// notForClaims lists the headers that frame or route a request, or that other checks read.
-var notForClaims = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade", "keep-alive",
-	"proxy-connection", "expect", "cookie", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
+// reservedHeaders lists the headers that cannot carry a claim, because they frame or route a request, or other checks
+// read them.
+var reservedHeaders = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade",
+	"keep-alive", "proxy-connection", "expect", "cookie", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
 	"x-forwarded-client-cert"}
 
-// checkClaimHeaders returns the path of each claim. Headers that are taken, in lower case, cannot hold one.
+// checkClaimHeaders validates claimHeaders and returns the path of each claim. taken lists further header names, in
+// lower case, that cannot carry a claim.
 func checkClaimHeaders(in []v1alpha1.ClaimHeader, taken []string) (paths [][]string, _ error) {
 	for i, h := range in {
 		name := strings.ToLower(h.Header)
-		if slices.Contains(taken, name) || slices.Contains(notForClaims, name) ||
+		if slices.Contains(taken, name) || slices.Contains(reservedHeaders, name) ||
 			strings.HasPrefix(name, "x-envoy-") || strings.HasPrefix(name, "x-fleetgate-") {
 			return nil, fmt.Errorf("claimHeaders[%d]: the header %s has another use: choose one like X-User", i,
 				h.Header)

@@ -14,42 +14,44 @@ import (
 
 // This file decides which responses are compressed.
 
-// The content types that are worth compressing, whole and by their ends. They lack text/event-stream, whose events some
-// clients would not see until their decoder has a full block.
+// The content types that are worth compressing, by full name and by suffix. text/event-stream is excluded, because some
+// clients would not see an event until their decoder has a full block.
 var (
 	compressibleTypes = strings.Fields("text/html text/plain text/css text/javascript text/csv text/markdown " +
 		"application/javascript application/x-javascript application/wasm")
-	compressibleEnds = []string{"/json", "+json", "/xml", "+xml"}
+	compressibleSuffixes = []string{"/json", "+json", "/xml", "+xml"}
 )
 
-// compressible matches those content types.
-var compressible = func() (out []*matcherv3.StringMatcher) {
+// compressibleMatchers match the content types that are worth compressing.
+var compressibleMatchers = func() (out []*matcherv3.StringMatcher) {
 	for _, name := range compressibleTypes {
 		out = append(out, &matcherv3.StringMatcher{IgnoreCase: true,
 			MatchPattern: &matcherv3.StringMatcher_Exact{Exact: name}})
 	}
-	for _, suffix := range compressibleEnds {
+	for _, suffix := range compressibleSuffixes {
 		out = append(out, &matcherv3.StringMatcher{IgnoreCase: true,
 			MatchPattern: &matcherv3.StringMatcher_Suffix{Suffix: suffix}})
 	}
 	return out
 }()
 
-// Envoy chooses among compressors by nothing but the content type of a response, and compresses one that has none. So
-// while a response passes them, that header holds its traits, as "KEEP|LENGTH|TYPE". KEEP is empty unless the body is
-// encoded or has a digest, and LENGTH is the first digit of a declared length.
+// Envoy selects a compressor only by the content type of a response, and compresses responses that have no content
+// type. So while a response passes through the compressors, its Content-Type header temporarily holds a summary of the
+// form "KEEP|LENGTH|TYPE". KEEP is empty unless the body is already encoded or has a digest. LENGTH is the first digit
+// of the Content-Length, if there is one.
 const (
-	traits = "%RESP(content-digest?repr-digest):1%%RESP(digest?content-md5):1%%RESP(content-encoding):1%|" +
+	summaryFormat = "%RESP(content-digest?repr-digest):1%%RESP(digest?content-md5):1%%RESP(content-encoding):1%|" +
 		"%RESP(content-length):1%|%RESP(content-type)%"
-	savedType = "x-envoy-fleetgate-content-type"
-	// noRanges is the Accept-Ranges of a response that a compressor has encoded, since ranges count plain bytes.
-	noRanges = "%CEL('content-encoding' in response.headers && response.headers['content-type'].startsWith('|') " +
-		"? 'none' : '')%"
+	savedTypeHeader = "x-envoy-fleetgate-content-type"
+	// acceptRangesFormat sets Accept-Ranges to "none" in a response that a compressor has encoded, because ranges refer
+	// to uncompressed bytes.
+	acceptRangesFormat = "%CEL('content-encoding' in response.headers && " +
+		"response.headers['content-type'].startsWith('|') ? 'none' : '')%"
 )
 
-// compressibleTraits matches the traits of the responses that an algorithm takes. Unless it streams, these need a
-// length.
-func compressibleTraits(streams bool) []*matcherv3.StringMatcher {
+// summaryMatchers matches the summaries of the responses that an algorithm may compress. An algorithm that cannot
+// stream requires a Content-Length.
+func summaryMatchers(streams bool) []*matcherv3.StringMatcher {
 	length := `\d`
 	if streams {
 		length += "?"
@@ -59,12 +61,13 @@ func compressibleTraits(streams bool) []*matcherv3.StringMatcher {
 	}
 	return []*matcherv3.StringMatcher{{MatchPattern: &matcherv3.StringMatcher_SafeRegex{
 		SafeRegex: &matcherv3.RegexMatcher{Regex: `(?i)\|` + length + `\|(?:` + anyOf(compressibleTypes) + "|.*(?:" +
-			anyOf(compressibleEnds) + "))"}}}}
+			anyOf(compressibleSuffixes) + "))"}}}}
 }
 
-// byTraits surrounds compressors with the filters that show them the traits of a response, and restore its type.
-// Responses pass filters in reverse order, and Envoy sets no header to an empty value.
-func byTraits(compressors []proto.Message) []proto.Message {
+// withSummaryFilters wraps compressors in two filters: one replaces a response's Content-Type with its summary, and the
+// other restores the Content-Type. Responses pass through filters in reverse order, and Envoy never sets a header to an
+// empty value.
+func withSummaryFilters(compressors []proto.Message) []proto.Message {
 	const always, ifPresent = corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
 		corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
 	set := func(name, value string, when corev3.HeaderValueOption_HeaderAppendAction) *mutationv3.HeaderMutation {
@@ -79,8 +82,8 @@ func byTraits(compressors []proto.Message) []proto.Message {
 			&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{ResponseMutations: all}}}
 	}
 	return slices.Concat(
-		filter(set("accept-ranges", noRanges, ifPresent), remove("content-type"),
-			set("content-type", "%RESP("+savedType+")%", always), remove(savedType)),
+		filter(set("accept-ranges", acceptRangesFormat, ifPresent), remove("content-type"),
+			set("content-type", "%RESP("+savedTypeHeader+")%", always), remove(savedTypeHeader)),
 		compressors,
-		filter(set(savedType, "%RESP(content-type)%", always), set("content-type", traits, always)))
+		filter(set(savedTypeHeader, "%RESP(content-type)%", always), set("content-type", summaryFormat, always)))
 }

@@ -17,31 +17,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// encodings has, for each algorithm, its name in Accept-Encoding and Envoy's library.
+// encodings maps each algorithm to its name in Accept-Encoding and to Envoy's compressor library.
 var encodings = map[v1alpha1.Compression]struct {
-	name    string
-	library proto.Message
-	streams bool // it emits each part of a body at once
+	name      string
+	library   proto.Message
+	canStream bool // The library flushes each chunk of a body immediately.
 }{
 	"Brotli": {"br", &brotliv3.Brotli{}, true},
-	// Envoy's default window of 4 KiB finds few repetitions. These are the values of zlib.
+	// Envoy's default window of 4 KiB finds few repetitions, so use zlib's defaults.
 	"Gzip": {"gzip", &gzipv3.Gzip{WindowBits: wrapperspb.UInt32(15), MemoryLevel: wrapperspb.UInt32(8)}, true},
 	"Zstd": {"zstd", &zstdv3.Zstd{}, false},
 }
 
-// minCompressed is the size in bytes below which compression saves less than its headers cost.
-const minCompressed = 256
+// minCompressedSize is the size in bytes below which compression saves less than its headers cost.
+const minCompressedSize = 256
 
-// compress compresses responses with the first algorithm among those that the client likes best. Envoy can prefer only
-// one algorithm, and otherwise follows the order of Accept-Encoding. So of three algorithms, the second is the
-// preferred one for clients that do not name the first.
+// compress compresses responses. Among the algorithms that the client ranks highest, it picks the first in the policy's
+// list. Envoy can prefer only one algorithm, and otherwise follows the order of Accept-Encoding. So with three
+// algorithms, clients that do not accept the first get a separate set of filters that prefers the second.
 func compress(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
 	if spec.Compression == nil {
 		return nil, nil
 	}
 	order := *spec.Compression
 	if len(order) == 0 {
-		return switchedOff(envoy.CompressionSlot)
+		return offEffect(envoy.CompressionSlot)
 	}
 	careful := objects.Allows(format.CarefulCompression)
 	filters, err := compressors(order, careful)
@@ -56,11 +56,11 @@ func compress(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error
 		}
 	}
 	config, err := envoy.InSlotByCase(append(cases, envoy.Case{Filters: filters})...)
-	return &Effect{Value: strings.Join(plainStrings(order), ", "), Filter: envoy.CompressionSlot, Config: config}, err
+	return &Effect{Value: strings.Join(toStrings(order), ", "), Filter: envoy.CompressionSlot, Config: config}, err
 }
 
-// compressors returns a filter for each algorithm, and prefers the first. If they are careful, they choose by the
-// traits of a response: see compressible.go.
+// compressors returns a filter for each algorithm, and prefers the first algorithm. If careful is set, the filters
+// select responses by their summary and not only by content type: see compressible.go.
 func compressors(order []v1alpha1.Compression, careful bool) (out []proto.Message, err error) {
 	for i, algorithm := range order {
 		e, known := encodings[algorithm]
@@ -71,23 +71,23 @@ func compressors(order []v1alpha1.Compression, careful bool) (out []proto.Messag
 		if err != nil {
 			return nil, err
 		}
-		types := compressible
+		types := compressibleMatchers
 		if careful {
-			types = compressibleTraits(e.streams)
+			types = summaryMatchers(e.canStream)
 		}
 		out = append(out, &compressorv3.Compressor{
 			CompressorLibrary: &corev3.TypedExtensionConfig{Name: e.name, TypedConfig: library},
 			ChooseFirst:       i == 0,
 			ResponseDirectionConfig: &compressorv3.Compressor_ResponseDirectionConfig{
 				CommonConfig: &compressorv3.Compressor_CommonDirectionConfig{
-					MinContentLength: wrapperspb.UInt32(minCompressed), ContentTypeMatcher: types},
-				WeakenEtagOnCompress:        true,          // or Envoy drops it
-				UncompressibleResponseCodes: []uint32{206}, // its range counts plain bytes
+					MinContentLength: wrapperspb.UInt32(minCompressedSize), ContentTypeMatcher: types},
+				WeakenEtagOnCompress:        true,          // Otherwise Envoy drops the ETag.
+				UncompressibleResponseCodes: []uint32{206}, // Content-Range refers to uncompressed bytes.
 			},
 		})
 	}
 	if careful {
-		out = byTraits(out)
+		out = withSummaryFilters(out)
 	}
 	return out, nil
 }

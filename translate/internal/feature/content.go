@@ -14,21 +14,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// MaxContent is the largest size in bytes of a fixed response, and of all error pages of a policy together. Each Envoy
-// route has its own copy, which is sent again whenever a route of its RouteConfiguration changes.
-const MaxContent = 32 << 10
+// MaxContentSize is the size limit in bytes for a direct response, and for all error pages of a policy together. Each
+// Envoy route has its own copy, which is sent again whenever any route of its RouteConfiguration changes.
+const MaxContentSize = 32 << 10
 
-// content is a response body. Envoy sends it as it is: "%" has no meaning.
+// content is a response body with its content type. Envoy sends the body verbatim: "%" has no special meaning.
 type content struct {
 	body        []byte
 	contentType *corev3.HeaderValueOption
 }
 
-func (c content) source() *corev3.DataSource {
+func (c content) dataSource() *corev3.DataSource {
 	return &corev3.DataSource{Specifier: &corev3.DataSource_InlineBytes{InlineBytes: c.body}}
 }
 
-// readContent reads a body. Its errors begin with the name of a field.
+// readContent reads a response body from the spec or from a ConfigMap. Its errors begin with the name of a field.
 func readContent(in v1alpha1.Content, usualType string, objects Objects) (out content, err error) {
 	kind := cmp.Or(in.ContentType, usualType)
 	if name, _, err := mime.ParseMediaType(kind); err != nil || !strings.Contains(name, "/") ||
@@ -44,12 +44,12 @@ func readContent(in v1alpha1.Content, usualType string, objects Objects) (out co
 		return out, errors.New("body and configMapRef are both set: remove one")
 	default:
 		field = "configMapRef"
-		if out.body, err = Value(objects, "ConfigMap", *in.ConfigMapRef); err != nil {
+		if out.body, err = ReadValue(objects, "ConfigMap", *in.ConfigMapRef); err != nil {
 			return out, fmt.Errorf("%s: %w", field, err)
 		}
 	}
-	if len(out.body) > MaxContent {
-		return out, fmt.Errorf("%s has %d bytes, the limit is %d: shorten it", field, len(out.body), MaxContent)
+	if len(out.body) > MaxContentSize {
+		return out, fmt.Errorf("%s has %d bytes, the limit is %d: shorten it", field, len(out.body), MaxContentSize)
 	}
 	return out, nil
 }

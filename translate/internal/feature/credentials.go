@@ -12,10 +12,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// Passwords and API keys are checked by the agent. Envoy's own filters would need them in the configuration of routes,
-// which is not sealed, and know no salted hashes.
+// The agent checks passwords and API keys. Envoy's own filters would need the credentials in the route configuration,
+// which is stored unencrypted, and they do not support salted hashes.
 
-// addBasic answers 401 to requests without a user and password of an htpasswd file.
+// addBasic answers 401 to requests without a user name and password from the policy's htpasswd file.
 func addBasic(g *Guard) error {
 	if a := g.Spec.Authentication; a == nil || a.Basic == nil {
 		return nil
@@ -26,19 +26,19 @@ func addBasic(g *Guard) error {
 		return err
 	}
 	settings.Realm = realmOf(in)
-	file, err := Value(g.Objects, "Secret", in.SecretRef, "auth", ".htpasswd")
+	file, err := ReadValue(g.Objects, "Secret", in.SecretRef, "auth", ".htpasswd")
 	if err != nil {
 		return err
 	}
 	users, skipped, err := credential.ReadUsers(file)
-	if err = g.skip("authentication.basic", in.SecretRef.Name, skipped, err); err != nil {
+	if err = g.warnOfSkipped("authentication.basic", in.SecretRef.Name, skipped, err); err != nil {
 		return err
 	}
 	g.describe("authentication.basic", "users of Secret "+in.SecretRef.Name)
-	return g.askAgent(credential.CheckBasic, g.Seal("users", users.Bytes()), settings, headers...)
+	return g.addAgentCheck(credential.CheckBasic, g.Seal("users", users.Bytes()), settings, headers...)
 }
 
-// addAPIKey answers 401 to requests without one of the keys of a Secret.
+// addAPIKey answers 401 to requests without one of the API keys in the policy's Secret.
 func addAPIKey(g *Guard) error {
 	if a := g.Spec.Authentication; a == nil || a.APIKey == nil {
 		return nil
@@ -58,17 +58,17 @@ func addAPIKey(g *Guard) error {
 		return err
 	}
 	keys, skipped, err := credential.ReadKeys(data)
-	if err = g.skip("authentication.apiKey", in.SecretRef.Name, skipped, err); err != nil {
+	if err = g.warnOfSkipped("authentication.apiKey", in.SecretRef.Name, skipped, err); err != nil {
 		return err
 	}
 	g.describe("authentication.apiKey", "keys of Secret "+in.SecretRef.Name)
-	if in.ForwardCredentials && !g.Reports {
+	if in.ForwardCredentials && !g.ReportOnly {
 		requireSingleKey(g, from)
 	}
-	return g.askAgent(credential.CheckAPIKey, g.Seal("keys", keys.Bytes()), settings, headers...)
+	return g.addAgentCheck(credential.CheckAPIKey, g.Seal("keys", keys.Bytes()), settings, headers...)
 }
 
-// apiKeySources returns the places of a key, and the headers that the agent must see for them.
+// apiKeySources returns the locations of an API key in a request, and the headers that the agent needs to read them.
 func apiKeySources(in []v1alpha1.APIKeySource) (out []credential.Source, headers []string, _ error) {
 	if len(in) == 0 {
 		in = []v1alpha1.APIKeySource{{Header: "X-API-Key"}, {Header: "Authorization"}}
@@ -89,7 +89,8 @@ func apiKeySources(in []v1alpha1.APIKeySource) (out []credential.Source, headers
 	return out, headers, nil
 }
 
-// credentialSettings returns the settings that both checks have. sources are the headers that carry the credentials.
+// credentialSettings returns the agent settings that Basic and API key authentication share. sources lists the headers
+// that carry the credentials.
 func credentialSettings(g *Guard, field string, header gatewayv1.HTTPHeaderName, forward bool, sources []string,
 ) (credential.Settings, error) {
 	out := credential.Settings{Policy: g.Policy.Namespace + "/" + g.Policy.Name, Forward: forward,
@@ -103,7 +104,7 @@ func credentialSettings(g *Guard, field string, header gatewayv1.HTTPHeaderName,
 	return out, checkCredentialHeader(field, out.Header)
 }
 
-// checkCredentialHeader refuses the headers that the agent must not replace or remove.
+// checkCredentialHeader returns an error for a header that the agent must not replace or remove.
 func checkCredentialHeader(field, name string) error {
 	if err := envoy.CheckHeader(name); err != nil {
 		return fmt.Errorf("%s: header %q cannot be used: %w", field, name, err)

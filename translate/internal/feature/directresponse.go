@@ -10,12 +10,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// maxGRPCMessage is the largest body for gRPC. Envoy sends it in a header, where escapes can triple its size, and many
-// clients accept only 8 KiB of headers.
+// maxGRPCMessage is the size limit in bytes for the body of a direct response to a gRPC call. Envoy sends the body in a
+// header, where escaping can triple its size, and many clients accept only 8 KiB of headers.
 const maxGRPCMessage = 2048
 
-// respond answers requests with a fixed response. An error page does not replace its body.
-func respond(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, error) {
+// directResponseFilter returns a filter that answers requests with a fixed response. Error pages do not replace its
+// body.
+func directResponseFilter(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, error) {
 	c, err := readContent(in.Content, "text/plain; charset=utf-8", objects)
 	if err != nil {
 		return Filter{}, err
@@ -24,14 +25,14 @@ func respond(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, e
 		return Filter{}, err
 	}
 	noPage, err := envoy.InSlot()
-	return Filter{Does: Answers, Excludes: Answers | forwards | setsPath, Size: len(c.body),
+	return Filter{Traits: Answers, Excludes: Answers | needsBackend | setsPath, Size: len(c.body),
 		Edit: func(r *routev3.Route, _ Place) {
 			action := envoy.DirectResponse(uint32(in.Status))
 			r.Action = action
 			if len(c.body) == 0 {
 				return
 			}
-			action.DirectResponse.Body = c.source()
+			action.DirectResponse.Body = c.dataSource()
 			r.ResponseHeadersToAdd = slices.Insert(slices.Clone(r.ResponseHeadersToAdd), 0, c.contentType)
 			if in.Status >= 400 {
 				r.TypedPerFilterConfig[envoy.ErrorPagesSlot] = noPage

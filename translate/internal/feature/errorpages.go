@@ -17,27 +17,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// keptHeaders are the headers that an error page takes over from the response that it replaces: those that tell a
-// client what to do next, and those without which a script may not see the status. Envoy drops all others. Set-Cookie
-// cannot be among them, because Envoy would join its lines: see envoy.SpareLogins.
-var keptHeaders = []string{"www-authenticate", "retry-after", "allow", "content-range", "cache-control", "vary",
+// preservedHeaders lists the headers that an error page keeps from the response that it replaces. They tell a client
+// what to do next, or a script needs them to see the status. Envoy drops all other headers. Set-Cookie cannot be
+// preserved, because Envoy would join its lines: see envoy.SpareLogins.
+var preservedHeaders = []string{"www-authenticate", "retry-after", "allow", "content-range", "cache-control", "vary",
 	"strict-transport-security", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset",
 	"access-control-allow-origin", "access-control-allow-credentials", "access-control-expose-headers"}
 
-// replaceErrors replaces the bodies of responses with some statuses, be they a backend's or Envoy's own. gRPC clients
-// need theirs as they are.
-func replaceErrors(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
+// compileErrorPages replaces the bodies of responses with the listed status codes, whether they come from a backend or
+// from Envoy. Responses to gRPC calls stay unchanged, because gRPC clients depend on them.
+func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
 	if spec.ErrorPages == nil {
 		return nil, nil
 	}
 	if len(*spec.ErrorPages) == 0 {
-		return switchedOff(envoy.ErrorPagesSlot)
+		return offEffect(envoy.ErrorPagesSlot)
 	}
-	kept, spares := keptHeaders, objects.Allows(format.SparingLogins)
+	kept, spares := preservedHeaders, objects.Allows(format.SparingLogins)
 	if spares {
 		kept = append(slices.Clip(kept), "location")
 	}
-	save, restore := keepHeaders(kept)
+	save, restore := preserveHeaders(kept)
 	pages, codes, err := readPages(*spec.ErrorPages, restore, objects)
 	if err != nil {
 		return nil, err
@@ -50,12 +50,13 @@ func replaceErrors(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, 
 		matcher = envoy.SpareLogins(matcher)
 	}
 	config, err := envoy.InSlotByCase(envoy.IfGRPC(), envoy.Case{Filters: []proto.Message{
-		&customv3.CustomResponse{CustomResponseMatcher: matcher}, save}}) // responses pass them in reverse order
+		// Responses pass through the filters in reverse order.
+		&customv3.CustomResponse{CustomResponseMatcher: matcher}, save}})
 	return &Effect{Value: strings.Join(codes, ", "), Filter: envoy.ErrorPagesSlot, Config: config,
-		Bulky: true}, err
+		HasContent: true}, err
 }
 
-// readPages returns the pages, each with headers, and all their codes.
+// readPages returns the error pages and the status codes of all pages. It adds the given headers to each page.
 func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, objects Objects) (out []envoy.OnStatus,
 	codes []string, err error) {
 	size := 0
@@ -65,8 +66,8 @@ func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, obj
 			return nil, nil, fmt.Errorf("page %d: %w", i, err)
 		}
 		size += len(c.body)
-		if size > MaxContent {
-			return nil, nil, fmt.Errorf("the pages have more than %d bytes together: shorten them", MaxContent)
+		if size > MaxContentSize {
+			return nil, nil, fmt.Errorf("the pages have more than %d bytes together: shorten them", MaxContentSize)
 		}
 		first := len(codes)
 		for _, code := range page.Codes {
@@ -80,7 +81,7 @@ func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, obj
 			codes = append(codes, text)
 		}
 		out = append(out, envoy.OnStatus{Codes: codes[first:], Action: &localv3.LocalResponsePolicy{
-			Body: c.source(), ResponseHeadersToAdd: append(slices.Clip(headers), c.contentType),
+			Body: c.dataSource(), ResponseHeadersToAdd: append(slices.Clip(headers), c.contentType),
 			// The access log still says why the request failed.
 			ResponseCodeDetailsAction: &localv3.LocalResponsePolicy_PreserveResponseCodeDetails{
 				PreserveResponseCodeDetails: true},
@@ -89,8 +90,9 @@ func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, obj
 	return out, codes, nil
 }
 
-// keepHeaders returns the filter that saves some headers as metadata, and the headers that restore those it found.
-func keepHeaders(names []string) (save *tometadatav3.Config, restore []*corev3.HeaderValueOption) {
+// preserveHeaders returns a filter that saves the named response headers in dynamic metadata, and the header options
+// that restore the saved values.
+func preserveHeaders(names []string) (save *tometadatav3.Config, restore []*corev3.HeaderValueOption) {
 	const namespace = "fleetgate.page"
 	save = &tometadatav3.Config{}
 	for _, name := range names {

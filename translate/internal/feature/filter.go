@@ -10,14 +10,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Filter is what one filter of a rule or of a backendRef does to an Envoy route. The compiler knows only its traits.
+// Filter describes how one filter of a rule or backendRef changes an Envoy route. The compiler knows only its traits.
 type Filter struct {
-	Name string // for messages
-	// Does are its traits, and Excludes those that no other filter of the same list may have.
-	Does, Excludes Trait
-	Edit           func(*routev3.Route, Place)
-	Size           int // bytes of users' content that Edit adds
-	// Stage is set in place of Edit for a filter that takes a route slot. Servers are the backends that it calls.
+	Name string // used in messages
+	// Traits are the filter's own traits. Excludes are the traits that no other filter in the same list may have.
+	Traits, Excludes Trait
+	Edit             func(*routev3.Route, Place)
+	Size             int // bytes of user-supplied content that Edit adds
+	// Stage is set instead of Edit for a filter that occupies a route slot. Servers are the backends that it calls.
 	Stage   *anypb.Any
 	Servers []record.Key
 }
@@ -27,35 +27,35 @@ type Trait uint8
 
 // The traits.
 const (
-	Answers           Trait = 1 << iota // requests reach no backend
+	Answers           Trait = 1 << iota // the filter responds itself, so no backend is reached
 	AnswersPreflights                   // the filter answers CORS preflights, so the rule must match them too
 	DependsOnListener                   // Edit reads the scheme and port of its Place
 	setsPath
-	forwards // the filter affects only requests that reach a backend
+	needsBackend // the filter affects only requests that reach a backend
 )
 
-// Place is where an Envoy route is served.
+// Place describes where an Envoy route is served.
 type Place struct {
-	Scheme string // the listener's scheme, "" = any
-	Port   int32  // the listener's port, 0 = any
+	Scheme string // the listener's scheme, or "" for any
+	Port   int32  // the listener's port, or 0 for any
 	Path   string // the path of the match
-	// OwnAnswer means that the route answers by itself, and that another one takes its CORS preflights.
+	// OwnAnswer means that the route responds without a backend, and that a separate route handles its CORS preflights.
 	OwnAnswer bool
 }
 
-// Filters are the filters that a request passes, in their order.
+// Filters lists the filters that a request passes through, in order.
 type Filters []Filter
 
-// Any reports whether some filter has a trait.
+// Any reports whether any of the filters has the trait.
 func (all Filters) Any(t Trait) bool {
-	return slices.ContainsFunc(all, func(f Filter) bool { return f.Does&t != 0 })
+	return slices.ContainsFunc(all, func(f Filter) bool { return f.Traits&t != 0 })
 }
 
-// Conflict returns an error if two filters exclude each other.
-func (all Filters) Conflict() error {
+// CheckConflicts returns an error if two filters exclude each other.
+func (all Filters) CheckConflicts() error {
 	for i, f := range all {
 		for _, g := range all[:i] {
-			if f.Name != g.Name && f.Does&g.Excludes|g.Does&f.Excludes != 0 {
+			if f.Name != g.Name && f.Traits&g.Excludes|g.Traits&f.Excludes != 0 {
 				return fmt.Errorf("%s and %s are mutually exclusive: remove one", min(f.Name, g.Name),
 					max(f.Name, g.Name))
 			}
@@ -64,12 +64,12 @@ func (all Filters) Conflict() error {
 	return nil
 }
 
-// Edit applies the filters to a route. Those that answer go first, because they replace the action that the others
-// change. If two filters change the same part, the later one wins.
+// Edit applies the filters to a route. Filters with the Answers trait go first, because they replace the action that
+// other filters modify. If two filters change the same field, the later filter wins.
 func (all Filters) Edit(route *routev3.Route, at Place) {
 	for _, answers := range []Trait{Answers, 0} {
 		for _, f := range all {
-			if f.Does&Answers == answers {
+			if f.Traits&Answers == answers {
 				f.Edit(route, at)
 			}
 		}

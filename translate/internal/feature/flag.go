@@ -11,20 +11,21 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A flag passes a decision about a request on to later filters, in dynamic metadata, which no client can write. Envoy
-// cannot nest conditional filters in a slot. But it notes which shadow rule of an RBAC filter a request matches.
-type flag string
+// A requestFlag passes a decision about a request to later filters. It is stored in dynamic metadata, which clients
+// cannot write. Envoy cannot nest conditional filters in a filter slot, but it does record which shadow rule of an RBAC
+// filter a request matches. The name of that rule is the flag's value.
+type requestFlag string
 
 const flagNamespace = "envoy.filters.http.rbac"
 
-// newFlag returns the flag of a name. The policies of a request share the flags whose names are equal.
-func newFlag(name string) flag { return flag(resource.FlagPrefix + name + ".") }
+// newFlag returns the flag with the given name. All policies that apply to a request share flags of the same name.
+func newFlag(name string) requestFlag { return requestFlag(resource.FlagPrefix + name + ".") }
 
-func (f flag) key() string { return string(f) + "shadow_effective_policy_id" }
+func (f requestFlag) key() string { return string(f) + "shadow_effective_policy_id" }
 
-// set returns the filter that gives the flag the first value, in lexical order, whose condition holds. If none does,
-// the flag stays as it is.
-func (f flag) set(values map[string]condition) *httprbacv3.RBAC {
+// setterFilter returns a filter that sets the flag to the first value, in lexical order, whose condition holds. If no
+// condition holds, the flag keeps its value.
+func (f requestFlag) setterFilter(values map[string]condition) *httprbacv3.RBAC {
 	rules := &rbacv3.RBAC{Policies: map[string]*rbacv3.Policy{}}
 	for value, c := range values {
 		rules.Policies[value] = &rbacv3.Policy{Principals: []condition{c},
@@ -33,33 +34,35 @@ func (f flag) set(values map[string]condition) *httprbacv3.RBAC {
 	return &httprbacv3.RBAC{ShadowRules: rules, ShadowRulesStatPrefix: string(f)}
 }
 
-// matcher matches the requests for which the flag has one of some values.
-func (f flag) matcher(values ...string) *matcherv3.MetadataMatcher {
+// matcher matches the requests for which the flag has one of the given values.
+func (f requestFlag) matcher(values ...string) *matcherv3.MetadataMatcher {
 	var each []*matcherv3.ValueMatcher
 	for _, v := range values {
 		each = append(each,
-			&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactly(v)}})
+			&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactMatcher(v)}})
 	}
-	return metadataAt(flagNamespace, []string{f.key()}, anyValue(each))
+	return metadataMatcher(flagNamespace, []string{f.key()}, orMatcher(each))
 }
 
-// is holds if the flag has one of some values.
-func (f flag) is(values ...string) condition {
+// hasValue returns the condition that the flag has one of the given values.
+func (f requestFlag) hasValue(values ...string) condition {
 	if len(values) == 0 {
 		return not(always())
 	}
-	return holds(f.matcher(values...))
+	return hasMetadata(f.matcher(values...))
 }
 
-// format returns the format that yields the flag's value.
-func (f flag) format() string { return "%DYNAMIC_METADATA(" + flagNamespace + ":" + f.key() + ")%" }
+// format returns the Envoy format string that expands to the flag's value.
+func (f requestFlag) format() string {
+	return "%DYNAMIC_METADATA(" + flagNamespace + ":" + f.key() + ")%"
+}
 
 // toFilterState returns the filter that copies the flag into the filter state of the same name.
-func (f flag) toFilterState() *setstatev3.Config {
+func (f requestFlag) toFilterState() *setstatev3.Config {
 	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterState(string(f), f.format())}}
 }
 
-// filterState returns the setting that gives a key of the filter state the result of a format.
+// filterState returns the configuration that sets a filter state key to the expansion of a format string.
 func filterState(key, format string) *statev3.FilterStateValue {
 	text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: format}}
 	return &statev3.FilterStateValue{FactoryKey: "envoy.string",

@@ -13,25 +13,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 )
 
-// usualRequestHeaders are those that every server gets, besides Authorization.
-var usualRequestHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent", "x-forwarded-for",
+// defaultRequestHeaders lists the headers that every authorization server receives, in addition to Authorization.
+var defaultRequestHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent", "x-forwarded-for",
 	"x-forwarded-proto", "x-request-id", "x-requested-with"}
 
-// addForward lets a server decide about each request.
-func addForward(g *Guard) (err error) {
+// addForwardAuth makes an external authorization server allow or deny each request.
+func addForwardAuth(g *Guard) (err error) {
 	a := g.Spec.Authentication
 	if a == nil || a.Forward == nil {
 		return nil
 	}
 	in := a.Forward
 	out := envoy.ForwardAuth{Path: cmp.Or(in.Path, "/"), NotesCookies: g.Objects.Allows(format.SparingLogins)}
-	if !requestURI.MatchString(out.Path) {
+	if !requestURIPattern.MatchString(out.Path) {
 		return fmt.Errorf("path %q is not valid: begin it with a slash, and escape special characters", in.Path)
 	}
-	if out.Sent, err = forwardedHeaders("requestHeaders", in.RequestHeaders, false); err != nil {
+	if out.Sent, err = parseHeaderNames("requestHeaders", in.RequestHeaders, false); err != nil {
 		return err
 	}
-	if out.Copied, err = forwardedHeaders("responseHeaders", in.ResponseHeaders, true); err != nil {
+	if out.Copied, err = parseHeaderNames("responseHeaders", in.ResponseHeaders, true); err != nil {
 		return err
 	}
 	if in.SignIn != nil {
@@ -43,29 +43,30 @@ func addForward(g *Guard) (err error) {
 	if err != nil {
 		return err
 	}
-	out.Cluster, out.Sent = server.Cluster, append(out.Sent, usualRequestHeaders...)
+	out.Cluster, out.Sent = server.Cluster, append(out.Sent, defaultRequestHeaders...)
 	if kind, _ := server.Key.BackendObject(); backendref.Named(kind).VirtualHost == backendref.Yes {
 		out.Host = server.Authority
 	}
 	g.Refs = append(g.Refs, server.Key)
 	g.describe("authentication.forward", server.Authority+out.Path)
-	askForPassword(g)
-	g.await(out.Filters()...)
+	addBasicChallenge(g)
+	g.addPausingFilters(out.Filters()...)
 	return nil
 }
 
 var (
-	requestURI = regexp.MustCompile(`^/(?:[-A-Za-z0-9/._~!$&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
-	headerName = regexp.MustCompile("^[-A-Za-z0-9!#$%&'*+.^_`|~]+$")
+	requestURIPattern = regexp.MustCompile(`^/(?:[-A-Za-z0-9/._~!$&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
+	headerNamePattern = regexp.MustCompile("^[-A-Za-z0-9!#$%&'*+.^_`|~]+$")
 )
 
-// forwardedHeaders validates names of headers, and returns them in lower case.
-func forwardedHeaders(field string, names []string, written bool) (out []string, _ error) {
+// parseHeaderNames validates header names and returns them in lower case. If written is set, the names must also be
+// headers that a filter may set.
+func parseHeaderNames(field string, names []string, written bool) (out []string, _ error) {
 	for i, name := range names {
 		name = strings.ToLower(name)
 		err := envoy.CheckHeader(name)
 		switch {
-		case !headerName.MatchString(name):
+		case !headerNamePattern.MatchString(name):
 			err = errors.New("it is not the name of a header: correct it")
 		case !written:
 			err = nil
@@ -78,10 +79,10 @@ func forwardedHeaders(field string, names []string, written bool) (out []string,
 	return out, nil
 }
 
-// signInPrefix returns the URL to which the escaped URL of a request is appended.
+// signInPrefix returns the sign-in URL up to the point where the escaped URL of the original request is appended.
 func signInPrefix(signIn, parameter string) (string, error) {
 	u, err := url.Parse(signIn)
-	if err != nil || u.Fragment != "" || u.User != nil || !requestURI.MatchString(u.RequestURI()) ||
+	if err != nil || u.Fragment != "" || u.User != nil || !requestURIPattern.MatchString(u.RequestURI()) ||
 		u.Host == "" && !strings.HasPrefix(signIn, "/") || u.Host != "" && u.Scheme != "https" && u.Scheme != "http" {
 		return "", errors.New("signIn.url is not valid: write a path, or an http or https URL without a fragment")
 	}

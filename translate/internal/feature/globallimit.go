@@ -17,23 +17,25 @@ import (
 )
 
 const (
-	// quotaDomain names the configuration of the rate limit service. It has one entry for each period, which allows
-	// resource.LimiterTokens for each value, and routes send a request's cost. They could send their limits instead,
-	// but then envoyproxy/ratelimit would keep statistics for each client, and never free them.
-	quotaDomain = "fleetgate"
-	// quotaTimeout allows for a service on another continent. It is the delay of each request while the service hangs.
-	quotaTimeout = 500 * time.Millisecond
+	// globalLimitDomain names the configuration of the rate limit service. That configuration has one entry per period,
+	// which allows resource.LimiterTokens for each descriptor value, and routes send the cost of each request. Routes
+	// could send their limits instead, but then envoyproxy/ratelimit would keep statistics for each client and never
+	// free them.
+	globalLimitDomain = "fleetgate"
+	// globalLimitTimeout is long enough for a service on another continent. While the service hangs, each request is
+	// delayed by this long.
+	globalLimitTimeout = 500 * time.Millisecond
 )
 
-// addGlobalLimits asks the rate limit service about requests that have passed all else, including the same limits for
-// each proxy. If the service does not answer, or the Gateway has none, the request passes.
+// addGlobalLimits calls the rate limit service for requests that have passed all other checks, including the per-proxy
+// copies of the same limits. If the service does not answer, or the Gateway has no service, the request is allowed.
 func addGlobalLimits(g *Guard) error {
 	all, err := limitsOf(g)
 	all = slices.DeleteFunc(all, func(l limit) bool { return !l.global })
 	var quotas []*routev3.RateLimit
 	for _, l := range all {
 		cost := &routev3.RateLimit_HitsAddend{Number: wrapperspb.UInt64(uint64(l.cost()))}
-		if l.when != nil {
+		if l.condition != nil {
 			cost = &routev3.RateLimit_HitsAddend{Format: l.costFormat()}
 		}
 		quotas = append(quotas,
@@ -45,19 +47,20 @@ func addGlobalLimits(g *Guard) error {
 	service := &corev3.GrpcService{TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{
 		EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: envoy.RateLimitCluster}}}
 	ask := &ratelimitv3.RateLimit{
-		Domain: quotaDomain, RateLimits: quotas, Timeout: durationpb.New(quotaTimeout), EnableRetryAfterHeader: true,
+		Domain: globalLimitDomain, RateLimits: quotas, Timeout: durationpb.New(globalLimitTimeout),
+		EnableRetryAfterHeader: true,
 		RateLimitService: &rlsv3.RateLimitServiceConfig{GrpcService: service,
 			TransportApiVersion: corev3.ApiVersion_V3},
 	}
-	if !g.Reports {
-		g.quota = []proto.Message{ask}
+	if !g.ReportOnly {
+		g.globalLimitFilters = []proto.Message{ask}
 	}
-	g.Quota, err = envoy.InSlotIf(selections(all), ask)
+	g.GlobalLimits, err = envoy.InSlotIf(limitMatchers(all), ask)
 	return err
 }
 
-// descriptor names the counter of a request. For a client, that is the hash with which the limiter has answered, so
-// no address, header or claim leaves the proxy.
+// descriptor returns the action that names a request's counter in the rate limit service. A per-client limit uses the
+// hash that the local limiter has returned, so no address, header or claim leaves the proxy.
 func (l limit) descriptor() *routev3.RateLimit_Action {
 	if !l.hashed {
 		return &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_GenericKey_{

@@ -7,16 +7,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// GRPCWebHeaders are the response headers that the script of a gRPC-Web client must be allowed to read.
+// GRPCWebHeaders lists the response headers that CORS must expose to gRPC-Web clients.
 var GRPCWebHeaders = []string{"grpc-status", "grpc-message", "grpc-status-details-bin"}
 
-// translateGRPCWeb turns gRPC-Web requests into gRPC. Envoy chooses the route before that: see envoy.MatchGRPCWeb.
+// translateGRPCWeb turns gRPC-Web requests into gRPC. Envoy selects the route before this translation: see
+// envoy.MatchGRPCWeb.
 func translateGRPCWeb(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	switch {
 	case spec.GRPCWeb == nil:
 		return nil, nil
 	case !*spec.GRPCWeb:
-		return switchedOff(envoy.GRPCWebSlot)
+		return offEffect(envoy.GRPCWebSlot)
 	}
 	config, err := envoy.InSlot(&grpcwebv3.GrpcWeb{})
 	return &Effect{Value: "on", Filter: envoy.GRPCWebSlot, Config: config}, err

@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// checks are the features of an AccessPolicy, in the order in which a request passes them. Each does nothing unless
-// its field is set. An error closes all targets of the policy.
-var checks = []struct {
+// accessFeatures lists the features of an AccessPolicy, in the order in which a request passes through them. Each
+// function does nothing unless its field is set. An error makes all targets of the policy fail closed.
+var accessFeatures = []struct {
 	field string
 	add   func(*Guard) error
 }{
@@ -23,21 +23,21 @@ var checks = []struct {
 	{"mode", checkMode},
 	{"authentication", hideQuery},
 	{"addresses", addAddresses},
-	{"rateLimits", addLimitsOfStrangers},
-	{"authentication", chooseWay},
-	{"authentication.basic", asWay(byBasic, addBasic)},
-	{"authentication.apiKey", asWay(byAPIKey, addAPIKey)},
-	{"authentication.forward", asWay(byForward, addForward)},
-	{"authentication.oidc", asWay(byOIDC, addOIDC)},
-	{"authentication.jwt", asWay(byJWT, addJWT)},
-	{"authentication", endLogins},
-	{"authentication", expectLogin},
+	{"rateLimits", addPreAuthLimits},
+	{"authentication", chooseAuthMethod},
+	{"authentication.basic", forAuthMethod(authBasic, addBasic)},
+	{"authentication.apiKey", forAuthMethod(authAPIKey, addAPIKey)},
+	{"authentication.forward", forAuthMethod(authForward, addForwardAuth)},
+	{"authentication.oidc", forAuthMethod(authOIDC, addOIDC)},
+	{"authentication.jwt", forAuthMethod(authJWT, addJWT)},
+	{"authentication", endAuthStage},
+	{"authentication", reportAuthFailures},
 	{"authentication.oidc", addSessionClaims},
-	{"authentication.jwt", correctJWT},
+	{"authentication.jwt", addJWTCorrections},
 	{"claims", addClaims},
 	{"absentClaims", checkAbsentClaims},
 	{"rules", addRules},
-	{"rateLimits", addLimitsOfUsers},
+	{"rateLimits", addPostAuthLimits},
 	{"rateLimits", addGlobalLimits},
 	{"mode", addReport},
 }
@@ -50,116 +50,120 @@ type Guard struct {
 	Objects Objects
 	// MAC returns a digest that only the replicas can compute.
 	MAC func([]byte) string
-	// Loopback says whether servers may have loopback addresses, as on a single machine.
-	Loopback bool
-	// Allows reports whether the group has reached a format level.
+	// AllowLoopback allows identity providers on loopback addresses, as when everything runs on one machine.
+	AllowLoopback bool
+	// Allows reports whether the replica group has reached the given format level.
 	Allows func(level int) bool
-	// Reports means that the policy refuses nothing: see report.go.
-	Reports bool
+	// ReportOnly means that the policy is in Report mode and denies nothing: see report.go.
+	ReportOnly bool
 
-	// Stages configure consecutive slots. There are at most envoy.RouteSlots.
+	// Stages holds the configurations of consecutive filter slots. There are at most envoy.RouteSlots of them.
 	Stages []*anypb.Any
-	// Filters are those of Stages and Quota in one list. It is complete only for a policy without a login.
+	// Filters lists the filters of Stages and GlobalLimits. It is complete only for a policy without authentication.
 	Filters []proto.Message
-	// Quota is a last stage, which lets requests pass if it fails; nil = none.
-	Quota      *anypb.Any
-	Addresses  *record.Addresses
-	Rules      []record.AccessRule
-	Anonymous  []byte // as in record.Guard, like the next three
-	Exceptions []record.AccessRule
-	Limits     []record.AccessRule
-	Trial      *record.Trial
-	Headers    *record.GuardHeaders
+	// GlobalLimits is a final stage that calls the rate limit service and fails open. Nil means there is none.
+	GlobalLimits *anypb.Any
+	Addresses    *record.Addresses
+	Rules        []record.AccessRule
+	Anonymous    []byte // see record.Guard for this field and the next three
+	Exceptions   []record.AccessRule
+	Limits       []record.AccessRule
+	Trial        *record.Trial
+	Headers      *record.GuardHeaders
 	// Expressions are the regular expressions that proxies compile for the policy's matches.
 	Expressions []string
-	// Paths are exact paths that the filters answer themselves. A route with the policy gets a match for each.
+	// Paths lists the exact paths that the filters answer themselves, such as the OIDC callback. A route with this
+	// policy gets a match for each path.
 	Paths    []string
 	Refs     []record.Key
-	Secrets  map[record.Key][]byte // the plain text of the sealed records among Refs
+	Secrets  map[record.Key][]byte // plaintext of the encrypted records in Refs
 	Settings []record.Setting
 	Problems []record.Problem
-	Skipped  []record.Problem // Unlike Problems, these close nothing.
+	Warnings []record.Problem // Unlike Problems, warnings do not make the targets fail closed.
 
-	pending []proto.Message // filters of the next stage
-	quota   []proto.Message // filters of Quota
-	ways    ways
-	failed  error
+	pendingFilters     []proto.Message // filters of the next stage
+	globalLimitFilters []proto.Message // filters of GlobalLimits
+	auth               authSelector
+	err                error
 
-	failures map[string]condition // of a reporting policy: see expect
-	limited  bool                 // it has asked the limiter
-	wouldSet []string             // see record.GuardHeaders
+	failureConditions map[string]condition // the checks to report in Report mode: see reportUnless
+	usesLimiter       bool                 // reportOverLimit has already added its check
+	wouldSetHeaders   []string             // see record.GuardHeaders
 }
 
-// Compile fills a Guard from its first fields.
+// Compile compiles the policy. It reads the fields from Cluster to ReportOnly, and fills in the other fields.
 func (g *Guard) Compile() {
 	if g.Spec.Public {
 		g.describe("public", "everybody may enter")
 	}
-	for _, c := range checks {
-		if err := cmp.Or(c.add(g), g.failed); err != nil {
+	for _, c := range accessFeatures {
+		if err := cmp.Or(c.add(g), g.err); err != nil {
 			if p := problemOf(c.field, err); !slices.Contains(g.Problems, p) {
 				g.Problems = append(g.Problems, p)
 			}
 		}
-		g.failed = nil
+		g.err = nil
 	}
 	if g.Objects.Allows(format.HeadersOfPolicies) {
 		g.Headers = HeadersOf(g.Spec)
 	}
-	if len(g.wouldSet) > 0 && g.Objects.Allows(format.ReportedHeaders) {
+	if len(g.wouldSetHeaders) > 0 && g.Objects.Allows(format.ReportedHeaders) {
 		g.Headers = new(valueOf(g.Headers))
-		g.Headers.WouldSet = g.wouldSet
+		g.Headers.WouldSet = g.wouldSetHeaders
 	}
-	if len(g.pending) > 0 {
-		g.await()
+	if len(g.pendingFilters) > 0 {
+		g.addPausingFilters()
 	}
-	g.Filters = append(g.Filters, g.quota...)
-	if g.failed != nil {
-		g.Problems = append(g.Problems, problemOf("spec", g.failed))
+	g.Filters = append(g.Filters, g.globalLimitFilters...)
+	if g.err != nil {
+		g.Problems = append(g.Problems, problemOf("spec", g.err))
 	}
 }
 
-// run adds filters that never pause a request.
-func (g *Guard) run(filters ...proto.Message) { g.pending = append(g.pending, filters...) }
+// addFilters adds filters that never pause a request to the current stage.
+func (g *Guard) addFilters(filters ...proto.Message) {
+	g.pendingFilters = append(g.pendingFilters, filters...)
+}
 
-// await adds filters of which the last may pause a request. It ends the stage, because a slot skips whatever follows
-// such a filter. Ways that exclude each other share a stage, which endLogins ends.
-func (g *Guard) await(filters ...proto.Message) {
-	if g.Reports {
-		shadow(filters)
+// addPausingFilters adds filters, the last of which may pause a request. It ends the stage, because a filter slot skips
+// everything after a filter that pauses. Mutually exclusive authentication methods are an exception: they share one
+// stage, which endAuthStage ends.
+func (g *Guard) addPausingFilters(filters ...proto.Message) {
+	if g.ReportOnly {
+		setShadowMode(filters)
 	}
-	if g.ways.choices != nil && g.ways.adding != "" {
-		g.ways.gate(filters)
-		g.run(filters...)
+	if g.auth.choices != nil && g.auth.current != "" {
+		g.auth.limitToCurrent(filters)
+		g.addFilters(filters...)
 		return
 	}
 	inSlot := envoy.InSlot
-	if g.Reports {
+	if g.ReportOnly {
 		inSlot = envoy.ReportInSlot
 	}
-	g.Filters = slices.Concat(g.Filters, g.pending, filters)
-	g.endStage(inSlot(append(g.pending, filters...)...))
+	g.Filters = slices.Concat(g.Filters, g.pendingFilters, filters)
+	g.endStage(inSlot(append(g.pendingFilters, filters...)...))
 }
 
-// endStage adds a stage that has the pending filters.
+// endStage appends a stage that was built from the pending filters, and clears the pending filters.
 func (g *Guard) endStage(stage *anypb.Any, err error) {
-	g.Stages, g.pending, g.failed = append(g.Stages, stage), nil, cmp.Or(g.failed, err)
+	g.Stages, g.pendingFilters, g.err = append(g.Stages, stage), nil, cmp.Or(g.err, err)
 }
 
-// encode marshals a condition for the record.
-func (g *Guard) encode(c condition) []byte {
+// marshalCondition marshals a condition for storage in the record.
+func (g *Guard) marshalCondition(c condition) []byte {
 	b, err := envoy.Marshal(c)
-	g.failed = cmp.Or(g.failed, err)
+	g.err = cmp.Or(g.err, err)
 	return b
 }
 
-// describe records the value of a field for people.
+// describe records a human-readable value for a field.
 func (g *Guard) describe(field, value string) {
 	g.Settings = append(g.Settings, record.Setting{Field: field, Value: value})
 }
 
-// Seal makes a part of the policy's credentials a sealed record, which proxies get as a generic secret over SDS. It
-// returns the name in SDS.
+// Seal stores a part of the policy's credentials in an encrypted record, which proxies receive as a generic secret over
+// SDS. It returns the secret's name in SDS.
 func (g *Guard) Seal(part string, plain []byte) string {
 	k := record.Key{Cluster: g.Cluster, Namespace: g.Policy.Namespace, Kind: record.KindSecret,
 		Name: g.Policy.Kind + ":" + g.Policy.Name + ":" + part}
@@ -170,10 +174,10 @@ func (g *Guard) Seal(part string, plain []byte) string {
 	return record.Join(k.Cluster, k.Namespace, k.Name)
 }
 
-// Digest returns a hash of the checks.
+// Digest returns a hash of the compiled stages.
 func (g *Guard) Digest() string {
 	var all []byte
-	for _, s := range append(slices.Clip(g.Stages), g.Quota) {
+	for _, s := range append(slices.Clip(g.Stages), g.GlobalLimits) {
 		all = append(all, s.GetValue()...)
 	}
 	return record.Hash(all)

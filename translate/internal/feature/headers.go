@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// HeadersOf returns what an AccessPolicy does with request headers, nil = nothing.
+// HeadersOf returns the request headers that an AccessPolicy reads, sets and removes, or nil if there are none.
 func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	a := valueOf(spec.Authentication)
 	out := &record.GuardHeaders{Sets: IdentityHeaders(spec), Removes: removedCredentials(&a)}
@@ -50,7 +50,8 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 		read(headerplan.FieldAPIKey, string(s.Header))
 	}
 	for _, name := range valueOf(a.Forward).RequestHeaders {
-		if !slices.Contains(out.Sets, strings.ToLower(name)) { // The check removes those itself.
+		// The auth check itself removes the headers that it sets.
+		if !slices.Contains(out.Sets, strings.ToLower(name)) {
 			read("authentication.forward.requestHeaders", name)
 		}
 	}
@@ -60,8 +61,8 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	return out
 }
 
-// removedCredentials returns the header that a login removes. Of several places for credentials, it names the first,
-// because the others are removed only from the requests that use them.
+// removedCredentials returns the credential header that authentication removes. If there are several locations for
+// credentials, it returns only the first, because the other locations are removed only from requests that use them.
 func removedCredentials(a *v1alpha1.Authentication) []string {
 	name := ""
 	switch {

@@ -13,54 +13,55 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// longestCheck bounds the timeout of a health check. Envoy acknowledges no cluster until a new one has had its first
-// round of checks, so an endpoint that hangs delays the new backends of all tenants by that long. After 2 s
+// maxCheckTimeout limits the timeout of a health check. Envoy acknowledges no cluster until a new cluster has finished
+// its first round of checks, so a hanging endpoint delays the new backends of all tenants by this long. After 2 s
 // (xds.Config.GateTimeout), routes would be sent without their cluster, and fail.
-const longestCheck = 1500 * time.Millisecond
+const maxCheckTimeout = 1500 * time.Millisecond
 
-func healthCheck(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func healthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.HealthCheck
 	if in == nil {
 		return nil
 	}
-	f.say("", in.Type)
-	// A new connection each time also tests that the endpoint accepts one, and never meets its idle timeout.
+	f.describe("", in.Type)
+	// A new connection for each check tests that the endpoint accepts connections, and avoids its idle timeout.
 	check := &corev3.HealthCheck{ReuseConnection: wrapperspb.Bool(false), IntervalJitterPercent: 10}
 	switch in.Type {
 	case "HTTP":
 		check.HealthChecker = &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: httpCheck(in, f)}
 	case "GRPC":
-		f.say("service", cmp.Or(in.Service, "(all)"))
+		f.describe("service", cmp.Or(in.Service, "(all)"))
 		check.HealthChecker = &corev3.HealthCheck_GrpcHealthCheck_{
 			GrpcHealthCheck: &corev3.HealthCheck_GrpcHealthCheck{ServiceName: in.Service, Authority: in.Host}}
 	case "TCP":
 		check.HealthChecker = &corev3.HealthCheck_TcpHealthCheck_{TcpHealthCheck: &corev3.HealthCheck_TcpHealthCheck{}}
-	case none:
+	case valueNone:
 		return &clusterv3.Cluster{}
 	default:
 		f.fail("type %q is not supported: use HTTP, GRPC, TCP or None", in.Type)
 	}
 	if in.Host != "" {
-		f.say("host", in.Host)
+		f.describe("host", in.Host)
 	}
 	check.Interval = durationpb.New(f.duration("interval", in.Interval, 5*time.Second, time.Second, time.Hour))
-	check.NoTrafficInterval = check.Interval // with the default, a minute may pass after the first request
-	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond, longestCheck))
+	// With the default, the next check may come a minute after the first request.
+	check.NoTrafficInterval = check.Interval
+	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond, maxCheckTimeout))
 	check.UnhealthyThreshold = f.number("unhealthyThreshold", in.UnhealthyThreshold, 2, 1, 100)
 	check.HealthyThreshold = f.number("healthyThreshold", in.HealthyThreshold, 1, 1, 100)
 	return &clusterv3.Cluster{HealthChecks: []*corev3.HealthCheck{check}}
 }
 
-func httpCheck(in *v1alpha1.HealthCheck, f *backendField) *corev3.HealthCheck_HttpHealthCheck {
+func httpCheck(in *v1alpha1.HealthCheck, f *fieldParser) *corev3.HealthCheck_HttpHealthCheck {
 	out := &corev3.HealthCheck_HttpHealthCheck{Path: cmp.Or(in.Path, "/"), Host: in.Host,
-		// Other statuses than these would take an endpoint out at once, whatever the threshold is.
+		// A status that is not retriable would mark the endpoint unhealthy at once, regardless of the threshold.
 		RetriableStatuses: []*typev3.Int64Range{{Start: 100, End: 600}}}
-	f.say("path", out.Path)
+	f.describe("path", out.Path)
 	if len(in.Statuses) == 0 {
-		out.ExpectedStatuses = []*typev3.Int64Range{{Start: 200, End: 400}} // as for the kubelet's probes
+		out.ExpectedStatuses = []*typev3.Int64Range{{Start: 200, End: 400}} // same as the kubelet's probes
 		return out
 	}
-	f.say("statuses", in.Statuses)
+	f.describe("statuses", in.Statuses)
 	for _, status := range in.Statuses {
 		if status < 200 || status > 599 {
 			f.fail("status %d is not valid: write 200 to 599", status)
@@ -71,7 +72,7 @@ func httpCheck(in *v1alpha1.HealthCheck, f *backendField) *corev3.HealthCheck_Ht
 	return out
 }
 
-func outlierDetection(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+func outlierDetection(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.OutlierDetection
 	if in == nil {
 		return nil
@@ -85,7 +86,7 @@ func outlierDetection(spec *v1alpha1.BackendSettings, f *backendField) *clusterv
 		Consecutive_5Xx:      failures,
 		BaseEjectionTime:     durationpb.New(ejection),
 		MaxEjectionTime:      durationpb.New(10 * ejection),
-		Interval:             durationpb.New(max(ejection/10, time.Second)), // at which ejections can end
+		Interval:             durationpb.New(max(ejection/10, time.Second)), // Ejections end only at this interval.
 		MaxEjectionPercent:   f.number("maxEjectedPercent", in.MaxEjectedPercent, 50, 1, 100),
 		AlwaysEjectOneHost:   wrapperspb.Bool(true),
 		EnforcingSuccessRate: wrapperspb.UInt32(0),

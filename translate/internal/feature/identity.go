@@ -9,10 +9,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 )
 
-// IdentityHeaders returns the headers in which an AccessPolicy tells backends who the client is, in lower case.
-// Backends trust them, so where the policy does not run, the client's own must be removed.
+// IdentityHeaders returns the headers, in lower case, in which an AccessPolicy tells backends who the client is.
+// Backends trust these headers, so client-supplied values must be removed wherever the policy does not run.
 func IdentityHeaders(spec *v1alpha1.AccessPolicySpec) []string {
-	if spec.Mode == v1alpha1.ModeReport { // it sets none
+	if spec.Mode == v1alpha1.ModeReport { // Report mode sets no headers.
 		return nil
 	}
 	a := valueOf(spec.Authentication)
@@ -21,14 +21,15 @@ func IdentityHeaders(spec *v1alpha1.AccessPolicySpec) []string {
 	for _, h := range slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders) {
 		names = append(names, h.Header)
 	}
-	return Identifying(names)
+	return SelectIdentityHeaders(names)
 }
 
-// Identifying returns those of the headers that a check sets which backends take on trust, in lower case.
-func Identifying(names []string) (out []string) {
+// SelectIdentityHeaders takes the headers that an auth check sets, and returns in lower case the headers that backends
+// trust without verification.
+func SelectIdentityHeaders(names []string) (out []string) {
 	for _, name := range names {
 		name = strings.ToLower(name)
-		if headerName.MatchString(name) && envoy.CheckHeader(name) == nil && !headerplan.HoldsCredentials(name) {
+		if headerNamePattern.MatchString(name) && envoy.CheckHeader(name) == nil && !headerplan.HoldsCredentials(name) {
 			out = append(out, name)
 		}
 	}

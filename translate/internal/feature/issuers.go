@@ -26,7 +26,7 @@ func issuersOf(in *v1alpha1.JWT) []v1alpha1.Issuer {
 	return append([]v1alpha1.Issuer{{Issuer: in.Issuer, Audiences: in.Audiences, Keys: in.Keys}}, in.OtherIssuers...)
 }
 
-// providersOf returns a provider for each issuer, with the settings that all share.
+// providersOf returns a JWT provider for each issuer. Each provider starts as a copy of shared.
 func providersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
 	first, all := proto.CloneOf(shared), issuersOf(in)
 	keys, err := setIssuer(g, first, all[0], "authorities")
@@ -51,7 +51,8 @@ func providersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[str
 	return out, nil
 }
 
-// setIssuer returns where the keys come from. part names the sealed record for the authorities of their server.
+// setIssuer configures a provider for one issuer, and returns a description of where its keys come from. part names the
+// encrypted record that holds the CA certificates of the key server.
 func setIssuer(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Issuer, part string) (keys string, _ error) {
 	if in.Issuer == "" {
 		return "", errors.New("issuer is empty: set it") // Envoy would accept all issuers
@@ -64,26 +65,26 @@ func setIssuer(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Issuer, part string) 
 }
 
 func setLocalKeys(g *Guard, p *jwtv3.JwtProvider, ref v1alpha1.KeyRef) (text string, _ error) {
-	data, err := Value(g.Objects, "ConfigMap", ref, "jwks", "jwks.json")
+	data, err := ReadValue(g.Objects, "ConfigMap", ref, "jwks", "jwks.json")
 	if err != nil {
 		return "", fmt.Errorf("keys.configMapRef: %w", err)
 	}
 	keys, err := jwks.Parse(data)
 	if err != nil {
-		return "", badData("keys.configMapRef: ConfigMap %s %v", ref.Name, err)
+		return "", invalidData("keys.configMapRef: ConfigMap %s %v", ref.Name, err)
 	}
 	p.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{
 		Specifier: &corev3.DataSource_InlineString{InlineString: string(keys)}}}
 	return fmt.Sprintf("ConfigMap %s (%s)", ref.Name, record.Hash(keys)), nil
 }
 
-// Envoy forgets remote keys at each change of routes, and fetches them once for each route, worker and waiting request.
-// So it asks the agent, which keeps them.
+// Envoy forgets remote keys whenever routes change, and fetches them once for each route, worker and waiting request.
+// So Envoy fetches the keys from the agent, which caches them.
 const (
-	keysTimeout  = 5 * time.Second
-	keysLifetime = time.Second
-	// earlierKeysLifetime applies below format.AccessRules.
-	earlierKeysLifetime = 10 * time.Second
+	keysTimeout   = 5 * time.Second
+	keysCacheTime = time.Second
+	// legacyKeysCacheTime applies below the format level format.AccessRules.
+	legacyKeysCacheTime = 10 * time.Second
 )
 
 func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys, part string) (text string, _ error) {
@@ -91,16 +92,16 @@ func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys, part string
 		return "", err
 	}
 	query := url.Values{"url": {in.URL}}
-	authorities, err := g.providerAuthorities("keys.caConfigMapRef", in.CAConfigMapRef)
+	authorities, err := g.providerCAs("keys.caConfigMapRef", in.CAConfigMapRef)
 	if err != nil {
 		return "", err
 	}
 	if authorities != nil {
 		query.Set("ca", g.Seal(part, authorities))
 	}
-	lifetime := keysLifetime
+	lifetime := keysCacheTime
 	if !g.Allows(format.AccessRules) {
-		lifetime = earlierKeysLifetime
+		lifetime = legacyKeysCacheTime
 	}
 	p.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
 		HttpUri: &corev3.HttpUri{Uri: "http://agent" + login.KeysPath + "?" + query.Encode(),

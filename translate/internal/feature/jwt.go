@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// addJWT answers 401 to requests without a valid token, and leaves the claims of the others in dynamic metadata.
+// addJWT answers 401 to requests without a valid token. It stores the claims of valid tokens in dynamic metadata.
 func addJWT(g *Guard) (err error) {
 	in := valueOf(g.Spec.Authentication).JWT
 	if in == nil {
@@ -34,7 +34,7 @@ func addJWT(g *Guard) (err error) {
 	}
 	setTokenSources(shared, tokenSources(in))
 	if g.Allows(format.AccessRules) {
-		shared.FromHeaders = inUsualCases(shared.FromHeaders)
+		shared.FromHeaders = withSchemeSpellings(shared.FromHeaders)
 	}
 	if shared.ClaimToHeaders, err = claimsToHeaders(in.ClaimHeaders, shared.FromHeaders); err != nil {
 		return err
@@ -46,41 +46,43 @@ func addJWT(g *Guard) (err error) {
 	}
 	requireSingleToken(g, shared)
 	if slices.ContainsFunc(issuersOf(in), func(i v1alpha1.Issuer) bool { return i.Keys.ConfigMapRef == nil }) {
-		g.await(requireToken(g, providers)...)
+		g.addPausingFilters(jwtFilters(g, providers)...)
 	} else {
-		g.run(requireToken(g, providers)...) // with local keys, the filter never pauses a request that passes
+		g.addFilters(jwtFilters(g, providers)...) // With local keys, the filter never pauses a request that it allows.
 	}
 	return nil
 }
 
-// correctJWT follows the stage of addJWT, and makes up for what Envoy's filter does inexactly.
-func correctJWT(g *Guard) error {
+// addJWTCorrections adds filters after the stage of addJWT. They compensate for two inexact behaviours of Envoy's JWT
+// filter: it compares audiences loosely, and it rounds large numbers in claims.
+func addJWTCorrections(g *Guard) error {
 	in := valueOf(g.Spec.Authentication).JWT
 	if in == nil || !g.Allows(format.AccessRules) {
 		return nil
 	}
 	var all []condition
 	for _, i := range issuersOf(in) {
-		if len(i.Audiences) > 0 { // Envoy ignores a scheme and a final slash when it compares them
-			all = append(all, oneOf(g.claimMatches([]string{"aud"}, isOrContains(i.Audiences)),
-				not(g.claimMatches([]string{"iss"}, isOrContains([]string{i.Issuer})))))
+		if len(i.Audiences) > 0 { // Envoy ignores the scheme and a trailing slash when it compares audiences.
+			all = append(all, anyOf(g.claimMatches([]string{"aud"}, equalsOrContains(i.Audiences)),
+				not(g.claimMatches([]string{"iss"}, equalsOrContains([]string{i.Issuer})))))
 		}
 	}
 	if len(all) > 0 {
-		g.demand("audiences", g.ways.only(allOf(all...), byJWT))
+		g.requireAll("audiences", g.auth.onlyFor(allOf(all...), authJWT))
 	}
 	headers, _ := claimsToHeaders(in.ClaimHeaders, nil) // addJWT reports the error
 	dropRoundedClaims(g, headers)
 	return nil
 }
 
-// requireToken returns the filters that require a token of one of some providers from the requests of the way jwt.
-func requireToken(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Message {
+// jwtFilters returns the filters that require a token from one of the providers. They apply only to requests that use
+// JWT authentication.
+func jwtFilters(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Message {
 	var each []*jwtv3.JwtRequirement
 	for _, name := range slices.Sorted(maps.Keys(providers)) {
 		each = append(each, &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_ProviderName{ProviderName: name}})
 	}
-	if g.Reports {
+	if g.ReportOnly {
 		each = append(each, &jwtv3.JwtRequirement{
 			RequiresType: &jwtv3.JwtRequirement_AllowMissingOrFailed{AllowMissingOrFailed: &emptypb.Empty{}}})
 	}
@@ -89,23 +91,24 @@ func requireToken(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Mes
 		required = &jwtv3.JwtRequirement{RequiresType: &jwtv3.JwtRequirement_RequiresAny{
 			RequiresAny: &jwtv3.JwtRequirementOrList{Requirements: each}}}
 	}
-	if g.ways.choices == nil {
-		// A request that matches no rule passes. The empty prefix also matches the path "*".
+	if g.auth.choices == nil {
+		// Envoy allows a request that matches no rule. The empty prefix matches every path, even "*".
 		all := &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}}
 		filter.Rules = []*jwtv3.RequirementRule{{Match: all,
 			RequirementType: &jwtv3.RequirementRule_Requires{Requires: required}}}
 		return []proto.Message{filter}
 	}
-	// Envoy's own allow_missing would not do for optional tokens: it judges only the last of several.
-	filter.FilterStateRules = &jwtv3.FilterStateRule{Name: string(g.ways.flag),
+	// Envoy's allow_missing is not enough for optional tokens, because it checks only the last of several tokens.
+	filter.FilterStateRules = &jwtv3.FilterStateRule{Name: string(g.auth.flag),
 		Requires: map[string]*jwtv3.JwtRequirement{}}
-	for _, value := range g.ways.values(byJWT) {
+	for _, value := range g.auth.flagValues(authJWT) {
 		filter.FilterStateRules.Requires[value] = required
 	}
-	return []proto.Message{g.ways.flag.toFilterState(), filter}
+	return []proto.Message{g.auth.flag.toFilterState(), filter}
 }
 
-// tokenSources always names a source, because Envoy's default includes a query parameter.
+// tokenSources returns the locations of a token. It always returns at least one, because Envoy's default locations
+// include a query parameter.
 func tokenSources(in *v1alpha1.JWT) []v1alpha1.TokenSource {
 	if len(in.From) == 0 {
 		return []v1alpha1.TokenSource{{Header: "authorization", Prefix: "Bearer "}}
@@ -126,9 +129,9 @@ func setTokenSources(p *jwtv3.JwtProvider, from []v1alpha1.TokenSource) {
 	}
 }
 
-// inUsualCases adds the spellings that clients use for a scheme in the header Authorization. A scheme has no case (RFC
-// 9110, 11.1), but Envoy compares prefixes exactly.
-func inUsualCases(sources []*jwtv3.JwtHeader) (out []*jwtv3.JwtHeader) {
+// withSchemeSpellings adds the common upper-case and lower-case spellings of the scheme in an Authorization header.
+// Schemes are case-insensitive (RFC 9110, 11.1), but Envoy compares prefixes exactly.
+func withSchemeSpellings(sources []*jwtv3.JwtHeader) (out []*jwtv3.JwtHeader) {
 	for _, s := range sources {
 		prefixes := []string{s.ValuePrefix}
 		if strings.EqualFold(s.Name, "authorization") && s.ValuePrefix != "" {

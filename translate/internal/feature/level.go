@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// checkLevel refuses the fields that a replica below format.AccessRules would ignore.
+// checkLevel rejects fields that need the format level format.AccessRules until the group has reached it, because older
+// replicas would ignore them.
 func checkLevel(g *Guard) error {
 	if g.Allows(format.AccessRules) {
 		return nil

@@ -10,35 +10,36 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
-// One question to the limiter covers all limits. The flag of a limit with a match has the cost of the request.
+// One call to the limiter covers several limits. Each limit with a match has a flag that holds the request's cost.
 
-// free is the cost of a request that a limit does not select. Envoy skips a limit whose cost is no number, whereas it
-// would refuse a request that costs 0. It sorts before all numbers.
-const free = "-"
+// unmatchedCost is the cost of a request that a limit does not match. Envoy skips a limit whose cost is not a number,
+// whereas it would deny a request that costs 0. The value sorts before all numbers.
+const unmatchedCost = "-"
 
-// setMatch makes a limit count only some requests.
+// setMatch restricts a limit to the requests that satisfy a match.
 func (l *limit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
-	when, text, err := g.match(in, widely)
-	setByLogin := func(h v1alpha1.HeaderMatch) bool { return setsHeader(g.Spec.Authentication, h.Name) }
-	l.match, l.when, l.text = in, when, l.text+frozen.LimitFor+text
-	l.ofUsers = l.ofUsers || len(in.Claims) > 0 || slices.ContainsFunc(in.Headers, setByLogin)
+	when, text, err := g.compileMatch(in, broadMatch)
+	setByLogin := func(h v1alpha1.HeaderMatch) bool { return authSetsHeader(g.Spec.Authentication, h.Name) }
+	l.match, l.condition, l.description = in, when, l.description+frozen.LimitFor+text
+	l.needsAuth = l.needsAuth || len(in.Claims) > 0 || slices.ContainsFunc(in.Headers, setByLogin)
 	return err
 }
 
-func (l limit) flag() flag { return newFlag(l.id) }
+func (l limit) flag() requestFlag { return newFlag(l.id) }
 
-// costFormat returns the format that yields the tokens that a request takes.
+// costFormat returns the Envoy format string that expands to the number of tokens that a request costs.
 func (l limit) costFormat() string {
-	if l.when == nil {
+	if l.condition == nil {
 		return strconv.Itoa(l.cost())
 	}
 	return l.flag().format()
 }
 
-// selections returns for each limit the matcher of the requests that it counts, or nil if one counts all.
-func selections(limits []limit) (each []*matcherv3.MetadataMatcher) {
+// limitMatchers returns, for each limit, a matcher for the requests that the limit counts. It returns nil if any limit
+// counts all requests.
+func limitMatchers(limits []limit) (each []*matcherv3.MetadataMatcher) {
 	for _, l := range limits {
-		if l.when == nil {
+		if l.condition == nil {
 			return nil
 		}
 		each = append(each, l.flag().matcher(strconv.Itoa(l.cost())))
@@ -46,20 +47,21 @@ func selections(limits []limit) (each []*matcherv3.MetadataMatcher) {
 	return each
 }
 
-// selectRequests sets the flags of some limits. It returns the condition that one of them counts a request, nil = one
-// counts all.
-func selectRequests(g *Guard, limits []limit) condition {
+// setLimitFlags adds the filters that set the cost flags of the limits. It returns the condition that at least one
+// limit counts a request, or nil if some limit counts all requests.
+func setLimitFlags(g *Guard, limits []limit) condition {
 	for _, l := range limits {
-		if l.when != nil {
-			g.run(g.choose(l.flag(), map[string]condition{free: not(l.when), strconv.Itoa(l.cost()): always()}))
+		if l.condition != nil {
+			g.addFilters(g.userFlagFilter(l.flag(),
+				map[string]condition{unmatchedCost: not(l.condition), strconv.Itoa(l.cost()): always()}))
 		}
 	}
 	var counted []condition
-	for _, m := range selections(limits) {
-		counted = append(counted, holds(m))
+	for _, m := range limitMatchers(limits) {
+		counted = append(counted, hasMetadata(m))
 	}
 	if len(counted) == 0 {
 		return nil
 	}
-	return oneOf(counted...)
+	return anyOf(counted...)
 }

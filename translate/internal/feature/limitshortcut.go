@@ -12,39 +12,40 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// countInWorker adds the shortcut of a question to the limiter. It has buckets of its own, and leaves only refusals to
-// the limiter. counted is the result of selectRequests.
-func countInWorker(g *Guard, limits []limit, ask *authzv3.ExtAuthz, counted condition) {
+// addLimitFastPath adds the Lua fast path for a call to the limiter. The fast path has its own buckets, and calls the
+// limiter only to deny a request. counted is the result of setLimitFlags.
+func addLimitFastPath(g *Guard, limits []limit, ask *authzv3.ExtAuthz, counted condition) {
 	keys := &setstatev3.Config{}
 	var each []string
 	for i, class := range resource.BucketClasses() {
 		for _, l := range limits {
 			if l.class == class {
-				each = append(each, l.shortcutSettings(i, keys))
+				each = append(each, l.fastPathSettings(i, keys))
 			}
 		}
 	}
-	s := newShortcut("", "limits", each)
+	s := newFastPath("", "limits", each)
 	if len(keys.OnRequestHeaders) > 0 {
-		g.run(keys)
+		g.addFilters(keys)
 	}
-	g.spare(s, ask, counted)
+	g.addFastPath(s, ask, counted)
 	request := ask.GetHttpService().AuthorizationRequest
 	request.HeadersToAdd = append(request.HeadersToAdd,
-		&corev3.HeaderValue{Key: resource.LimiterRefused, Value: s.result()})
+		&corev3.HeaderValue{Key: resource.LimiterRefused, Value: s.resultFormat()})
 }
 
-// shortcutSettings returns what the script needs of a limit whose class has a rank. It adds what differs between
-// requests to a filter, so that the same formats name a bucket as for the limiter.
-func (l limit) shortcutSettings(rank int, keys *setstatev3.Config) string {
+// fastPathSettings returns the Lua fast path's settings for a limit. rank is the position of the limit's class in
+// resource.BucketClasses. For a per-client limit, it also adds the bucket key to the filter keys, so that the fast path
+// and the limiter name buckets with the same format string.
+func (l limit) fastPathSettings(rank int, keys *setstatev3.Config) string {
 	out := fmt.Sprintf("id=%s class=%s rank=%d requests=%d seconds=%.0f", l.id, l.class, rank, l.requests,
 		l.class.Length.Seconds())
-	if l.client != "" {
+	if l.clientFormat != "" {
 		key := filterState(l.id, l.keyFormat())
-		key.GetFormatString().OmitEmptyValues = true // as in a header
+		key.GetFormatString().OmitEmptyValues = true // Envoy also omits empty values when it formats a header.
 		out, keys.OnRequestHeaders = out+" keyed=true", append(keys.OnRequestHeaders, key)
 	}
-	if l.when != nil {
+	if l.condition != nil {
 		out += " flag=" + l.flag().key()
 	}
 	if l.global && l.hashed {

@@ -18,84 +18,92 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// If a policy has several logins, or lets some requests go without one, it first chooses one way for each request. Only
-// the filter of that way runs. So at most one filter pauses the request, and all ways fit into one stage.
+// If a policy has several authentication methods, or lets some requests skip authentication, it first chooses one
+// method for each request. Only the filter of that method runs. So at most one filter pauses the request, and all
+// methods fit into one stage.
 
-// way is a field of Authentication, or noLogin.
-type way string
+// authMethod is the name of a field of v1alpha1.Authentication, or authNone.
+type authMethod string
 
 const (
-	byJWT     way = "jwt"
-	byOIDC    way = "oidc"
-	byBasic   way = "basic"
-	byAPIKey  way = "apiKey"
-	byForward way = "forward"
-	noLogin   way = "none"
+	authJWT     authMethod = "jwt"
+	authOIDC    authMethod = "oidc"
+	authBasic   authMethod = "basic"
+	authAPIKey  authMethod = "apiKey"
+	authForward authMethod = "forward"
+	authNone    authMethod = "none"
 )
 
-// ways is how a policy chooses the way of a request.
-type ways struct {
-	flag    flag                 // has the way of a request, after a number that orders the choices
-	choices map[string]condition // by the value of flag; nil = all requests take the only login
-	adding  way                  // the one whose filters are being added
-	pauses  bool                 // one of them may pause a request
+// authSelector describes how a policy chooses the authentication method for a request.
+type authSelector struct {
+	flag     requestFlag          // holds the chosen method, prefixed with the number of the choice
+	choices  map[string]condition // by flag value; nil if all requests use the same method
+	current  authMethod           // the method whose filters are being added
+	mayPause bool                 // some method's filter may pause a request
 }
 
-func (w *ways) add(to way, when condition) { w.choices[fmt.Sprint(len(w.choices), "-", to)] = when }
+func (w *authSelector) addChoice(to authMethod, when condition) {
+	w.choices[fmt.Sprint(len(w.choices), "-", to)] = when
+}
 
-// values returns the values of the flag that stand for some ways.
-func (w *ways) values(of ...way) []string {
+// flagValues returns the values of the flag that stand for the given methods.
+func (w *authSelector) flagValues(of ...authMethod) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.choices)), func(value string) bool {
 		_, name, _ := strings.Cut(value, "-")
-		return !slices.Contains(of, way(name))
+		return !slices.Contains(of, authMethod(name))
 	})
 }
 
-// only returns a condition that binds only the requests that take one of some ways.
-func (w *ways) only(c condition, of ...way) condition {
+// onlyFor returns a condition that requires c of requests that use one of the given methods, and is true for all other
+// requests.
+func (w *authSelector) onlyFor(c condition, of ...authMethod) condition {
 	if w.choices == nil {
 		return c
 	}
-	return oneOf(c, not(w.flag.is(w.values(of...)...)))
+	return anyOf(c, not(w.flag.hasValue(w.flagValues(of...)...)))
 }
 
-// taken returns the condition that a request takes the way whose filters are being added, nil = all do.
-func (w *ways) taken() condition {
+// usesCurrent returns the condition that a request uses the method whose filters are being added, or nil if all
+// requests use that method.
+func (w *authSelector) usesCurrent() condition {
 	if w.choices == nil {
 		return nil
 	}
-	return w.flag.is(w.values(w.adding)...)
+	return w.flag.hasValue(w.flagValues(w.current)...)
 }
 
-// gate switches the questions among some filters off for the requests of other ways, unless they have a condition.
-func (w *ways) gate(filters []proto.Message) {
+// limitToCurrent disables the ext_authz filters for requests that use another method than the current one. It skips
+// filters that already have a condition.
+func (w *authSelector) limitToCurrent(filters []proto.Message) {
 	for _, f := range filters {
 		if ask, ok := f.(*authzv3.ExtAuthz); ok && ask.FilterEnabledMetadata == nil {
-			ask.FilterEnabledMetadata = w.flag.matcher(w.values(w.adding)...)
+			ask.FilterEnabledMetadata = w.flag.matcher(w.flagValues(w.current)...)
 		}
 	}
-	w.pauses = true
+	w.mayPause = true
 }
 
-// asWay returns a check that adds the filters of one way.
-func asWay(w way, add func(*Guard) error) func(*Guard) error {
+// forAuthMethod wraps add so that the filters it adds belong to one authentication method.
+func forAuthMethod(w authMethod, add func(*Guard) error) func(*Guard) error {
 	return func(g *Guard) error {
-		g.ways.adding = w
-		defer func() { g.ways.adding = "" }()
+		g.auth.current = w
+		defer func() { g.auth.current = "" }()
 		return add(g)
 	}
 }
 
-// loginsOf returns the logins of a policy. The first is the one that asks a client without credentials for some.
-func loginsOf(spec *v1alpha1.AccessPolicySpec) []way {
+// authMethodsOf returns the authentication methods of a policy. The first method handles requests without credentials,
+// and asks the client for them.
+func authMethodsOf(spec *v1alpha1.AccessPolicySpec) []authMethod {
 	a := valueOf(spec.Authentication)
-	has := map[way]bool{byOIDC: a.OIDC != nil, byForward: a.Forward != nil, byBasic: a.Basic != nil,
-		byJWT: a.JWT != nil, byAPIKey: a.APIKey != nil}
-	return slices.DeleteFunc([]way{byOIDC, byForward, byBasic, byJWT, byAPIKey}, func(w way) bool { return !has[w] })
+	has := map[authMethod]bool{authOIDC: a.OIDC != nil, authForward: a.Forward != nil, authBasic: a.Basic != nil,
+		authJWT: a.JWT != nil, authAPIKey: a.APIKey != nil}
+	return slices.DeleteFunc([]authMethod{authOIDC, authForward, authBasic, authJWT, authAPIKey},
+		func(w authMethod) bool { return !has[w] })
 }
 
-func checkLogins(spec *v1alpha1.AccessPolicySpec) error {
-	a, logins, either := valueOf(spec.Authentication), len(loginsOf(spec)), spec.Satisfy == v1alpha1.SatisfyAny
+func checkAuthMethods(spec *v1alpha1.AccessPolicySpec) error {
+	a, logins, either := valueOf(spec.Authentication), len(authMethodsOf(spec)), spec.Satisfy == v1alpha1.SatisfyAny
 	switch {
 	case !either && spec.Satisfy != "" && spec.Satisfy != v1alpha1.SatisfyAll:
 		return fmt.Errorf("satisfy is %q: write All or Any", spec.Satisfy)
@@ -111,79 +119,81 @@ func checkLogins(spec *v1alpha1.AccessPolicySpec) error {
 	return nil
 }
 
-// chooseWay sets the flag of the ways, unless all requests take the same login.
-func chooseWay(g *Guard) error {
-	if err := checkLogins(g.Spec); err != nil {
+// chooseAuthMethod adds the filter that chooses an authentication method for each request and stores it in a flag. It
+// adds nothing if all requests use the same method.
+func chooseAuthMethod(g *Guard) error {
+	if err := checkAuthMethods(g.Spec); err != nil {
 		return err
 	}
-	anonymous, err := withoutLogin(g)
-	logins := loginsOf(g.Spec)
+	anonymous, err := anonymousConditions(g)
+	logins := authMethodsOf(g.Spec)
 	if err != nil || len(anonymous) == 0 && len(logins) < 2 {
 		return err
 	}
-	a, w := g.Spec.Authentication, &g.ways
+	a, w := g.Spec.Authentication, &g.auth
 	w.flag, w.choices = newFlag("way"), map[string]condition{}
 	if a.OIDC != nil {
-		w.flag = ownWayFlag(g)
-		callback, logout := loginPaths(g, a.OIDC)
-		w.add(byOIDC, oneOf(pathIs(exactly(callback)), pathIs(exactly(logout))))
+		w.flag = uniqueAuthFlag(g)
+		callback, logout := oidcPaths(g, a.OIDC)
+		w.addChoice(authOIDC, anyOf(pathMatches(exactMatcher(callback)), pathMatches(exactMatcher(logout))))
 	}
 	if len(anonymous) > 0 {
-		w.add(noLogin, oneOf(anonymous...))
-		g.Anonymous = g.encode(oneOf(anonymous...))
+		w.addChoice(authNone, anyOf(anonymous...))
+		g.Anonymous = g.marshalCondition(anyOf(anonymous...))
 	}
-	// A token comes first, because backends get it by default, and may trust it.
-	for _, to := range []way{byJWT, byBasic, byAPIKey} {
+	// JWT comes first, because backends receive the token by default and may trust it.
+	for _, to := range []authMethod{authJWT, authBasic, authAPIKey} {
 		switch {
 		case len(logins) < 2 || !slices.Contains(logins, to):
-		case to == byJWT:
-			w.add(to, choosesToken(g))
+		case to == authJWT:
+			w.addChoice(to, selectsJWT(g))
 		default:
-			w.add(to, presents(a, to))
+			w.addChoice(to, hasCredentials(a, to))
 		}
 	}
-	w.add(logins[0], always())
-	g.run(g.choose(w.flag, w.choices))
-	if g.Reports {
+	w.addChoice(logins[0], always())
+	g.addFilters(g.userFlagFilter(w.flag, w.choices))
+	if g.ReportOnly {
 		return nil
 	}
-	refuseUnchecked(g)
-	return removeIdentity(g)
+	denyUncheckedCredentials(g)
+	return removeIdentityHeaders(g)
 }
 
-// withoutLogin returns the conditions on which a request needs no login.
-func withoutLogin(g *Guard) (each []condition, _ error) {
+// anonymousConditions returns the conditions under which a request needs no authentication. Any one of them suffices.
+func anonymousConditions(g *Guard) (each []condition, _ error) {
 	for i, in := range g.Spec.SkipAuthentication {
 		if len(in.Claims) > 0 {
 			return nil, fmt.Errorf("skipAuthentication[%d]: only a login yields claims: remove them", i)
 		}
-		c, text, err := g.match(&in, narrowly)
+		c, text, err := g.compileMatch(&in, narrowMatch)
 		if err != nil {
 			return nil, fmt.Errorf("skipAuthentication[%d]: %w", i, err)
 		}
-		each, g.Exceptions = append(each, c), append(g.Exceptions, g.selector(true, c, &in, text))
+		each, g.Exceptions = append(each, c), append(g.Exceptions, g.newAccessRule(true, c, &in, text))
 		g.describe("skipAuthentication", text)
 	}
 	if a := g.Spec.Authentication; valueOf(valueOf(a).JWT).Optional {
-		each = append(each, not(presents(a, byJWT)))
+		each = append(each, not(hasCredentials(a, authJWT)))
 		g.describe("authentication.jwt.optional", "true")
 	}
 	if g.Spec.Satisfy == v1alpha1.SatisfyAny {
 		var texts []string
-		for _, to := range loginsOf(g.Spec) {
+		for _, to := range authMethodsOf(g.Spec) {
 			texts = append(texts, string(to))
 		}
 		written := valueOf(g.Spec.Addresses).Allow
-		if allowed, _ := ranges("allow", written); len(allowed) > 0 { // addAddresses reports the error
-			each = append(each, within(allowed))
+		if allowed, _ := parseRanges("allow", written); len(allowed) > 0 { // addAddresses reports the error
+			each = append(each, clientInRanges(allowed))
 		}
 		g.describe("satisfy", "any of "+strings.Join(append(texts, written...), ", "))
 	}
 	return each, nil
 }
 
-// removeIdentity removes the headers that any of the logins sets, since those that do not run cannot replace them.
-func removeIdentity(g *Guard) error {
+// removeIdentityHeaders removes the headers that any of the authentication methods sets. A method that does not run for
+// a request cannot overwrite the client's values.
+func removeIdentityHeaders(g *Guard) error {
 	a := g.Spec.Authentication
 	for _, h := range slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders) {
 		if strings.EqualFold(h.Header, "authorization") {
@@ -191,33 +201,34 @@ func removeIdentity(g *Guard) error {
 				"header like X-User")
 		}
 	}
-	removals := mutate(removal(login.ClaimsHeader))
+	removals := mutationFilter(removeHeader(login.ClaimsHeader))
 	for _, name := range IdentityHeaders(g.Spec) {
-		removals.Mutations.RequestMutations = append(removals.Mutations.RequestMutations, removal(name))
+		removals.Mutations.RequestMutations = append(removals.Mutations.RequestMutations, removeHeader(name))
 	}
-	g.run(removals)
+	g.addFilters(removals)
 	return nil
 }
 
-// ownWayFlag returns a flag that only this version of the policy sets. Its name has 128 bits, so that no other policy
-// can be made to set it.
-func ownWayFlag(g *Guard) flag {
+// uniqueAuthFlag returns a flag that only this version of the policy sets. Its name contains a 128-bit hash, so that
+// nobody can craft another policy that sets the same flag.
+func uniqueAuthFlag(g *Guard) requestFlag {
 	spec := *g.Spec
 	spec.TargetRefs = nil
-	text, _ := json.Marshal(spec) // it was decoded from JSON
+	text, _ := json.Marshal(spec) // Marshal cannot fail, because the spec was decoded from JSON.
 	sum := sha256.Sum256(append([]byte(g.payloadKey()), text...))
 	return newFlag("way-" + hex.EncodeToString(sum[:16]))
 }
 
-// endLogins ends the stage that the ways share. A policy with oidc may target both a Gateway and its route. A request
-// that has its way then skips the stage, which would remove the headers of the login and find no credentials.
-func endLogins(g *Guard) error {
+// endAuthStage ends the stage that the authentication methods share. A policy with OIDC may target both a Gateway and
+// one of its routes, and so run twice. A request whose method is already chosen then skips the stage, which would
+// otherwise remove the identity headers and find no credentials.
+func endAuthStage(g *Guard) error {
 	switch {
-	case g.ways.pauses && g.Spec.Authentication.OIDC != nil:
-		chosen := g.ways.flag.matcher(slices.Sorted(maps.Keys(g.ways.choices))...)
-		g.endStage(envoy.InSlotUnless(chosen, g.pending...))
-	case g.ways.pauses:
-		g.await()
+	case g.auth.mayPause && g.Spec.Authentication.OIDC != nil:
+		chosen := g.auth.flag.matcher(slices.Sorted(maps.Keys(g.auth.choices))...)
+		g.endStage(envoy.InSlotUnless(chosen, g.pendingFilters...))
+	case g.auth.mayPause:
+		g.addPausingFilters()
 	}
 	return nil
 }

@@ -15,34 +15,35 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
-// A reading says what a match does with a request that backends may understand in several ways. Either way, the doubt
-// counts against the request.
-type reading bool
+// A matchMode says how a match treats a request that backends may interpret in several ways. In both modes, an
+// ambiguous request gets the stricter outcome.
+type matchMode bool
 
 const (
-	// narrowly is for matches that admit: they take only the plain spelling.
-	narrowly reading = false
-	// widely is for matches that refuse or limit: they take all that a backend may understand as that request.
-	widely reading = true
+	// narrowMatch is for matches that allow requests. It matches only the canonical spelling.
+	narrowMatch matchMode = false
+	// broadMatch is for matches that deny or limit requests. It matches every spelling that a backend may treat as
+	// equivalent.
+	broadMatch matchMode = true
 )
 
-// match returns the condition for the requests that a match selects, and its description. nil selects all.
-func (g *Guard) match(in *v1alpha1.RequestMatch, r reading) (condition, string, error) {
+// compileMatch returns the condition and the description of a request match. A nil match selects all requests.
+func (g *Guard) compileMatch(in *v1alpha1.RequestMatch, r matchMode) (condition, string, error) {
 	if in == nil {
 		return always(), frozen.AllRequests, nil
 	}
-	paths, badPath := r.paths(in.Paths)
-	headers, badHeader := r.headers(in.Headers)
-	addresses, badAddress := ranges("addresses", in.Addresses)
+	paths, badPath := r.pathConditions(in.Paths)
+	headers, badHeader := r.headerConditions(in.Headers)
+	addresses, badAddress := parseRanges("addresses", in.Addresses)
 	claims, badClaim := g.claimConditions(in.Claims, r)
 	for _, err := range []error{badPath, badHeader, badAddress, badClaim} {
 		if err != nil {
 			return nil, "", err
 		}
 	}
-	all := slices.Concat(r.methods(in.Methods), paths, headers, claims)
+	all := slices.Concat(r.methodConditions(in.Methods), paths, headers, claims)
 	if len(addresses) > 0 {
-		all = append(all, r.addresses(addresses))
+		all = append(all, r.addressCondition(addresses))
 	}
 	if len(all) == 0 {
 		return nil, "", errors.New("the match is empty: give it a condition")
@@ -50,32 +51,32 @@ func (g *Guard) match(in *v1alpha1.RequestMatch, r reading) (condition, string, 
 	return allOf(all...), describeMatch(in), nil
 }
 
-func (r reading) methods(names []string) []condition {
+func (r matchMode) methodConditions(names []string) []condition {
 	if len(names) == 0 {
 		return nil
 	}
-	if r == widely && slices.Contains(names, "GET") { // most servers answer HEAD with the same handler
+	if r == broadMatch && slices.Contains(names, "GET") { // Most servers handle HEAD with the GET handler.
 		names = append(slices.Clip(names), "HEAD")
 	}
 	var each []condition
 	for _, name := range names {
-		m := exactly(name)
-		m.IgnoreCase = r == widely
-		each = append(each, headerIs(":method", m))
+		m := exactMatcher(name)
+		m.IgnoreCase = r == broadMatch
+		each = append(each, headerMatches(":method", m))
 	}
-	return []condition{oneOf(each...)}
+	return []condition{anyOf(each...)}
 }
 
-func (r reading) headers(in []v1alpha1.HeaderMatch) (all []condition, _ error) {
+func (r matchMode) headerConditions(in []v1alpha1.HeaderMatch) (all []condition, _ error) {
 	for i, h := range in {
 		name := strings.ToLower(h.Name)
-		if !limitedHeader.MatchString(name) || name == "host" {
+		if !safeHeaderName.MatchString(name) || name == "host" {
 			return nil, fmt.Errorf("headers[%d]: %q cannot be matched: name another header, or select hosts with "+
 				"the policy's targets", i, h.Name)
 		}
 		switch {
 		case len(h.Contains) == 0:
-			all = append(all, r.header(name, h.AnyOf))
+			all = append(all, r.headerEquals(name, h.AnyOf))
 		case len(h.AnyOf) > 0:
 			return nil, fmt.Errorf("headers[%d]: it has both anyOf and contains: remove one", i)
 		case slices.Contains(h.Contains, ""):
@@ -87,47 +88,48 @@ func (r reading) headers(in []v1alpha1.HeaderMatch) (all []condition, _ error) {
 	return all, nil
 }
 
-// headerContains uses expressions, which read a header once for many texts. Envoy's own matcher reads it for each text,
-// and slowly if it ignores case.
-func (r reading) headerContains(name string, texts []string) condition {
-	before := containsPrefix
-	if r == widely {
+// headerContains returns the condition that a header contains one of the texts. It uses regular expressions, which scan
+// the header once for many texts. Envoy's contains matcher scans it once per text, and is slow if it ignores case.
+func (r matchMode) headerContains(name string, texts []string) condition {
+	before := containsExprPrefix
+	if r == broadMatch {
 		before += "(?i)"
 	}
-	return headerHas(name, before, texts, `\C*`)
+	return headerMatchesAny(name, before, texts, `\C*`)
 }
 
-// containsPrefix begins only the expressions of headerContains.
-const containsPrefix = `(?:)\C*`
+// containsExprPrefix marks the regular expressions that headerContains builds. No other expression begins with it.
+const containsExprPrefix = `(?:)\C*`
 
-func (r reading) header(name string, values []string) condition {
+func (r matchMode) headerEquals(name string, values []string) condition {
 	if len(values) == 0 {
 		return hasHeader(name)
 	}
-	if r == widely { // Repeated headers are equal to a list with commas, of which a backend may read any element.
-		return headerHas(name, `(?i)(?:\C*,)?[ \t]*`, values, `[ \t]*(?:,\C*)?`)
+	// Repeated headers are equivalent to a comma-separated list, and a backend may read any of its elements.
+	if r == broadMatch {
+		return headerMatchesAny(name, `(?i)(?:\C*,)?[ \t]*`, values, `[ \t]*(?:,\C*)?`)
 	}
 	var each []condition
 	for _, v := range values {
-		each = append(each, headerIs(name, exactly(v)))
+		each = append(each, headerMatches(name, exactMatcher(v)))
 	}
-	return oneOf(each...)
+	return anyOf(each...)
 }
 
-// headerHas holds if a header has one of some texts between two expressions. An expression ends once it has a KiB of
-// texts, so that RE2 can keep its automaton.
-func headerHas(name, before string, texts []string, after string) condition {
+// headerMatchesAny returns the condition that a header consists of the expression before, one of the texts, and the
+// expression after. It starts a new regular expression after each KiB of texts, so that RE2 can cache the automaton.
+func headerMatchesAny(name, before string, texts []string, after string) condition {
 	var each []condition
 	var quoted []string
 	size := 0
 	for i, text := range texts {
 		quoted, size = append(quoted, regexp.QuoteMeta(text)), size+len(text)
 		if size >= 1024 || i == len(texts)-1 {
-			each = append(each, headerIs(name, like(before+"(?:"+strings.Join(quoted, "|")+")"+after)))
+			each = append(each, headerMatches(name, regexMatcher(before+"(?:"+strings.Join(quoted, "|")+")"+after)))
 			quoted, size = nil, 0
 		}
 	}
-	return oneOf(each...)
+	return anyOf(each...)
 }
 
 func hasHeader(name string) condition {
@@ -135,17 +137,18 @@ func hasHeader(name string) condition {
 		HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{PresentMatch: true}}}}
 }
 
-func headerIs(name string, value *matcherv3.StringMatcher) condition {
+func headerMatches(name string, value *matcherv3.StringMatcher) condition {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_Header{Header: &routev3.HeaderMatcher{Name: name,
 		HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: value}}}}
 }
 
-func exactly(text string) *matcherv3.StringMatcher {
+func exactMatcher(text string) *matcherv3.StringMatcher {
 	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: text}}
 }
 
-// like matches the whole text by an expression of RE2. Write \C* for any text: a dot stops at bytes that are no UTF-8.
-func like(expr string) *matcherv3.StringMatcher {
+// regexMatcher matches a whole string against an RE2 expression. Use \C* for arbitrary text, because a dot does not
+// match bytes that are invalid UTF-8.
+func regexMatcher(expr string) *matcherv3.StringMatcher {
 	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{
 		SafeRegex: &matcherv3.RegexMatcher{Regex: expr}}}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// Mirror copies some millionths of the requests to a cluster. If buffered is set, the copies may fall behind by
-// envoy.MirrorBuffer.
+// Mirror returns a filter that copies perMillion of every million requests to a cluster. If buffered is set, a copy may
+// lag behind its request by up to envoy.MirrorBuffer bytes.
 func Mirror(cluster string, perMillion uint32, buffered bool) Filter {
 	return Filter{Name: "RequestMirror", Edit: func(r *routev3.Route, _ Place) {
 		if buffered {
@@ -23,8 +23,8 @@ func Mirror(cluster string, perMillion uint32, buffered bool) Filter {
 	}}
 }
 
-// Mirrored returns the share of requests that a mirror receives, in millionths. The default is all requests.
-func Mirrored(m *gatewayv1.HTTPRequestMirrorFilter) (uint32, error) {
+// MirrorShare returns the share of requests that a mirror receives, in millionths. The default is all requests.
+func MirrorShare(m *gatewayv1.HTTPRequestMirrorFilter) (uint32, error) {
 	numerator, denominator := int64(1), int64(1)
 	switch {
 	case m.Percent != nil:

@@ -18,23 +18,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// addOIDC lets the agent log users in, and leaves their claims where addJWT would. Envoy's own filter has no discovery.
+// addOIDC makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with addJWT.
+// Envoy's own OAuth2 filter is not used, because it does not support discovery.
 func addOIDC(g *Guard) error {
 	if g.Spec.Authentication == nil || g.Spec.Authentication.OIDC == nil {
 		return nil
 	}
 	in := g.Spec.Authentication.OIDC
-	settings, err := loginSettings(g, in)
+	settings, err := oidcSettings(g, in)
 	if err != nil {
 		return err
 	}
-	client, err := loginClient(g, in)
+	client, err := oidcClientJSON(g, in)
 	if err != nil {
 		return err
 	}
 	headers := []string{"cookie", "accept", "sec-fetch-mode", "x-forwarded-proto"}
 	if g.Allows(format.Challenges) {
-		settings.PasswordChallenge, settings.Challenge = challenges(g.Spec.Authentication)
+		settings.PasswordChallenge, settings.Challenge = authChallenges(g.Spec.Authentication)
 	}
 	if settings.PasswordChallenge != "" {
 		headers = append(headers, "user-agent")
@@ -48,29 +49,29 @@ func addOIDC(g *Guard) error {
 	if err != nil {
 		return err
 	}
-	ask.MetadataContextNamespaces = []string{login.PayloadNamespace} // a request may meet the same policy twice
-	g.await(ask)
+	ask.MetadataContextNamespaces = []string{login.PayloadNamespace} // The same policy may run twice for a request.
+	g.addPausingFilters(ask)
 	g.Paths = append(g.Paths, settings.CallbackPath, settings.LogoutPath)
-	describeLogin(g, in, settings)
+	describeOIDC(g, in, settings)
 	return nil
 }
 
-// addSessionClaims follows the stage of addOIDC.
+// addSessionClaims moves the claims of an OIDC session into dynamic metadata. It runs after the stage of addOIDC.
 func addSessionClaims(g *Guard) error {
 	if valueOf(g.Spec.Authentication).OIDC != nil {
-		g.run(claimsToMetadata(g.payloadKey()))
+		g.addFilters(claimsToMetadata(g.payloadKey()))
 	}
 	return nil
 }
 
-func loginPaths(g *Guard, in *v1alpha1.OIDC) (callback, logout string) {
+func oidcPaths(g *Guard, in *v1alpha1.OIDC) (callback, logout string) {
 	return cmp.Or(in.CallbackPath, "/oauth2/"+g.payloadKey()+"/callback"),
 		cmp.Or(in.LogoutPath, "/oauth2/"+g.payloadKey()+"/logout")
 }
 
-func loginSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
+func oidcSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
 	out = login.Settings{Policy: g.payloadKey(), AfterLogoutPath: in.AfterLogoutPath}
-	out.CallbackPath, out.LogoutPath = loginPaths(g, in)
+	out.CallbackPath, out.LogoutPath = oidcPaths(g, in)
 	if out.CallbackPath == out.LogoutPath || out.AfterLogoutPath == out.CallbackPath ||
 		out.AfterLogoutPath == out.LogoutPath {
 		return out, errors.New("callbackPath, logoutPath and afterLogoutPath must differ: change one")
@@ -96,12 +97,13 @@ func loginSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
 		scopes = append([]string{"openid"}, in.Scopes...)
 	}
 	out.Session = login.Contents{Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
-		Claims: claimsRead(g, paths), Denying: claimsThatDeny(g.Spec), AccessToken: in.ForwardAccessToken}
+		Claims: sessionClaims(g, paths), Denying: denyingClaims(g.Spec), AccessToken: in.ForwardAccessToken}
 	return out, err
 }
 
-// claimsThatDeny returns the paths of the claims without which a request gets past a rule or a limit.
-func claimsThatDeny(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
+// denyingClaims returns the paths of the claims that Deny rules and rate limits match on. A request without such a
+// claim would escape the rule or limit.
+func denyingClaims(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
 	denying := &v1alpha1.AccessPolicySpec{Rules: denyingRules(spec), RateLimits: spec.RateLimits}
 	for _, name := range comparedClaims(denying) {
 		if path, err := splitClaim(name); err == nil {
@@ -112,9 +114,9 @@ func claimsThatDeny(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
 	return slices.CompactFunc(paths, slices.Equal)
 }
 
-// claimsRead adds the claims that the policy's other fields read to some paths. Sessions hold no others. The order is
-// fixed, so that only another set of claims ends sessions.
-func claimsRead(g *Guard, paths [][]string) [][]string {
+// sessionClaims returns the claims that a session stores: the given paths, and the claims that the policy's other
+// fields read. The result is sorted, so that sessions are invalidated only if the set of claims changes.
+func sessionClaims(g *Guard, paths [][]string) [][]string {
 	names := append(comparedClaims(g.Spec), "sub")
 	for _, limit := range g.Spec.RateLimits {
 		if limit.By != nil && limit.By.Type == v1alpha1.ByClaim {
@@ -122,7 +124,7 @@ func claimsRead(g *Guard, paths [][]string) [][]string {
 		}
 	}
 	for _, name := range names {
-		if path, err := splitClaim(name); err == nil { // else its own field reports it
+		if path, err := splitClaim(name); err == nil { // The field that names the claim reports the error.
 			paths = append(paths, path)
 		}
 	}
@@ -130,40 +132,40 @@ func claimsRead(g *Guard, paths [][]string) [][]string {
 	return slices.CompactFunc(paths, slices.Equal)
 }
 
-// loginClient returns a login.Client as JSON.
-func loginClient(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
+// oidcClientJSON returns the policy's login.Client, encoded as JSON.
+func oidcClientJSON(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
 	if err := g.checkProviderURL("issuer", in.Issuer); err != nil {
 		return nil, err
 	}
 	if strings.ContainsAny(in.Issuer, "?#") || strings.HasSuffix(in.Issuer, "/.well-known/openid-configuration") {
 		return nil, errors.New("issuer is not the name of a provider: copy issuer from its discovery document")
 	}
-	secret, err := Value(g.Objects, "Secret", in.SecretRef, "client-secret")
+	secret, err := ReadValue(g.Objects, "Secret", in.SecretRef, "client-secret")
 	if err != nil {
 		return nil, fmt.Errorf("secretRef: %w", err)
 	}
 	client := login.Client{Issuer: in.Issuer, Secret: strings.TrimSpace(string(secret))}
 	if client.Secret == "" || len(client.Secret) > 4096 {
-		return nil, badData("secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
+		return nil, invalidData("secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
 			in.SecretRef.Name)
 	}
 	if client.ID, err = clientID(g, in); err != nil {
 		return nil, err
 	}
 	if in.ClientIDRef != nil && client.ID == client.Secret {
-		return nil, badData("clientIDRef and secretRef name the same value, which browsers would see: " +
+		return nil, invalidData("clientIDRef and secretRef name the same value, which browsers would see: " +
 			"correct their keys")
 	}
-	if client.Authorities, err = g.providerAuthorities("caConfigMapRef", in.CAConfigMapRef); err != nil {
+	if client.Authorities, err = g.providerCAs("caConfigMapRef", in.CAConfigMapRef); err != nil {
 		return nil, err
 	}
 	client.CookieKey = cookieKey(g, client)
 	return json.Marshal(client)
 }
 
-// cookieKey derives the key of a policy's sessions. It depends on the replicas' sealing key, so that knowing the client
-// secret is not enough to forge a session. It does not depend on the cluster, so that the policy's copies in several
-// clusters share their sessions.
+// cookieKey derives the key for a policy's session cookies. The key depends on the replicas' seal key, so that the
+// client secret alone is not enough to forge a session. It does not depend on the cluster, so that copies of the policy
+// in several clusters share their sessions.
 func cookieKey(g *Guard, c login.Client) []byte {
 	key := sha256.New()
 	for i := range 4 { // each MAC has 64 bits
@@ -173,7 +175,7 @@ func cookieKey(g *Guard, c login.Client) []byte {
 	return key.Sum(nil)
 }
 
-// claimsToMetadata moves the header that the agent has set into dynamic metadata.
+// claimsToMetadata returns a filter that moves the claims header, which the agent sets, into dynamic metadata.
 func claimsToMetadata(key string) *tometadatav3.Config {
 	return &tometadatav3.Config{RequestRules: []*tometadatav3.Config_Rule{{Header: login.ClaimsHeader, Remove: true,
 		OnHeaderPresent: &tometadatav3.Config_KeyValuePair{MetadataNamespace: login.PayloadNamespace, Key: key,
@@ -185,20 +187,21 @@ func clientID(g *Guard, in *v1alpha1.OIDC) (string, error) {
 		return in.ClientID, nil
 	}
 	ref := *in.ClientIDRef
-	ref.Key = cmp.Or(ref.Key, "client-id") // Browsers see the ID, so a Secret's only key must not stand in for it.
-	value, err := Value(g.Objects, "Secret", ref)
+	// Browsers see the ID, so never fall back to a Secret's only key, which may be the client secret.
+	ref.Key = cmp.Or(ref.Key, "client-id")
+	value, err := ReadValue(g.Objects, "Secret", ref)
 	if err != nil {
 		return "", fmt.Errorf("clientIDRef: %w", err)
 	}
 	id := strings.TrimSpace(string(value))
 	if id == "" || len(id) > 256 {
-		return "", badData("clientIDRef: the value in Secret %s is empty or over 256 bytes: put the client's ID there",
+		return "", invalidData("clientIDRef: the value in Secret %s is empty or over 256 bytes: put the client's ID there",
 			in.ClientIDRef.Name)
 	}
 	return id, nil
 }
 
-func describeLogin(g *Guard, in *v1alpha1.OIDC, s login.Settings) {
+func describeOIDC(g *Guard, in *v1alpha1.OIDC, s login.Settings) {
 	const field = "authentication.oidc."
 	g.describe(field+"issuer", in.Issuer)
 	if in.ClientIDRef != nil {

@@ -9,30 +9,32 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// A web application may send a bearer token of its own beside the session of oidc or forward. That token must not
-// choose the way jwt, where it would fail.
+// A web application may send its own bearer token together with an OIDC or forward-auth session. That token must not
+// select JWT authentication, which would reject it.
 
-// choosesToken holds for the requests that take the way jwt among several. Beside a session, a header must hold a JWT.
-// If backends get no tokens, it must also name an issuer of the policy. Otherwise they may trust every JWT there.
-func choosesToken(g *Guard) condition {
+// selectsJWT returns the condition under which a request uses JWT authentication in a policy with several methods. If
+// the policy also has OIDC or forward authentication, a header counts only if its value looks like a JWT. If tokens are
+// not forwarded to backends, the JWT must also name one of the policy's issuers. If they are forwarded, every JWT
+// counts, because backends may trust any JWT in that header.
+func selectsJWT(g *Guard) condition {
 	a := g.Spec.Authentication
 	if a.OIDC == nil && a.Forward == nil || !g.Allows(format.Challenges) {
-		return presents(a, byJWT)
+		return hasCredentials(a, authJWT)
 	}
 	var each []condition
 	for _, s := range tokenSources(a.JWT) {
-		c := presentIn(s, true, misspeltToken(a.JWT, s))
+		c := hasValueAt(s, true, lenientTokenExpr(a.JWT, s))
 		if s.Header != "" && !forwardsToken(a.JWT) {
-			c = allOf(c, headerIs(strings.ToLower(s.Header), like(namesIssuer(a.JWT))))
+			c = allOf(c, headerMatches(strings.ToLower(s.Header), regexMatcher(issuerExpr(a.JWT))))
 		}
 		each = append(each, c)
 	}
-	return oneOf(each...)
+	return anyOf(each...)
 }
 
-// namesIssuer returns an expression for the tokens whose payload has the end of an issuer's name, at any of the three
-// offsets that base64 encodes differently. Some issuers escape slashes.
-func namesIssuer(in *v1alpha1.JWT) string {
+// issuerExpr returns an expression that matches tokens whose payload contains the end of an issuer's name. It covers
+// the three byte offsets that base64 encodes differently, and issuers that escape slashes in JSON.
+func issuerExpr(in *v1alpha1.JWT) string {
 	const longest = 33
 	var each []string
 	for _, i := range issuersOf(in) {

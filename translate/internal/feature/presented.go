@@ -9,51 +9,53 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// These expressions say what counts as a credential where it is not spelled as its place says.
+// These expressions decide which values count as credentials when the name or prefix is not spelled as configured.
 const (
-	anyText = `[^;& \t]`
-	// tokenText ends after the second part of a JWT, which is long enough for a claim. Lenient
-	// decoders take padding, and the other alphabet of base64.
-	tokenText = `[^;&]*[\w=+/-](?:\.|%2e)[\w%=+/-]{12,}(?:\.|%2e)`
+	anyValueExpr = `[^;& \t]`
+	// jwtExpr matches a JWT up to the end of its payload, which must be long enough to hold a claim. It accepts padding
+	// and both base64 alphabets, as lenient decoders do.
+	jwtExpr = `[^;&]*[\w=+/-](?:\.|%2e)[\w%=+/-]{12,}(?:\.|%2e)`
 )
 
-// presents holds if a request has credentials for a way, valid or not. It takes more spellings than the way's own
-// filter does, so that odd ones are refused rather than passed on unchecked.
-func presents(a *v1alpha1.Authentication, w way) condition {
+// hasCredentials returns the condition that a request has credentials for a method, valid or not. It accepts more
+// spellings than the method's own filter, so that unusual spellings are denied instead of being forwarded unchecked.
+func hasCredentials(a *v1alpha1.Authentication, w authMethod) condition {
 	var each []condition
 	switch w {
-	case byJWT:
+	case authJWT:
 		for _, s := range tokenSources(a.JWT) {
-			each = append(each, presentIn(s, readsKeyFrom(a.APIKey, s.Header), misspeltToken(a.JWT, s)))
+			each = append(each, hasValueAt(s, readsKeyFrom(a.APIKey, s.Header), lenientTokenExpr(a.JWT, s)))
 		}
-	case byAPIKey:
-		for _, place := range keyPlaces(a.APIKey) {
+	case authAPIKey:
+		for _, place := range keyLocations(a.APIKey) {
 			each = append(each,
-				presentIn(place, false, misspelt(a.APIKey.ForwardCredentials && place.Header == "", anyText)))
+				hasValueAt(place, false, lenientExpr(a.APIKey.ForwardCredentials && place.Header == "", anyValueExpr)))
 		}
 	default:
-		return headerIs("authorization", like(`(?i)(?:\C*,[ \t]*)?basic[ \t]\C*`))
+		return headerMatches("authorization", regexMatcher(`(?i)(?:\C*,[ \t]*)?basic[ \t]\C*`))
 	}
-	return oneOf(each...)
+	return anyOf(each...)
 }
 
-// misspelt returns the expression for a misspelt credential if backends get credentials, and so may trust that one.
-func misspelt(forwarded bool, expr string) string {
+// lenientExpr returns expr, the expression for a misspelled credential, if credentials are forwarded to backends, which
+// might trust a misspelled one. Otherwise it returns "".
+func lenientExpr(forwarded bool, expr string) string {
 	if !forwarded {
 		return ""
 	}
 	return expr
 }
 
-// misspeltToken is like misspelt for one place of a token. Only a header may hold the application's own token instead.
-func misspeltToken(in *v1alpha1.JWT, s v1alpha1.TokenSource) string {
-	return misspelt(forwardsToken(in) || s.Header == "", tokenText)
+// lenientTokenExpr is like lenientExpr for one token location. A misspelled token in a cookie or query always counts,
+// because only a header may hold the application's own token instead.
+func lenientTokenExpr(in *v1alpha1.JWT, s v1alpha1.TokenSource) string {
+	return lenientExpr(forwardsToken(in) || s.Header == "", jwtExpr)
 }
 
 func forwardsToken(in *v1alpha1.JWT) bool { return in.ForwardToken == nil || *in.ForwardToken }
 
-// keyPlaces returns the places of an API key in the form of those of a token.
-func keyPlaces(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
+// keyLocations returns the locations of an API key, converted to token sources.
+func keyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
 	sources, _, _ := apiKeySources(in.From) // addAPIKey reports the error
 	for _, s := range sources {
 		place := v1alpha1.TokenSource{Header: s.Header, Cookie: s.Cookie, Query: s.Query}
@@ -65,9 +67,10 @@ func keyPlaces(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
 	return out
 }
 
-// presentIn holds if a place of a request is not empty. With dotted, a header must also have the two dots of a JWT.
-// A value that begins like odd also counts under another spelling of the name, or without the prefix; "" = none does.
-func presentIn(s v1alpha1.TokenSource, dotted bool, odd string) condition {
+// hasValueAt returns the condition that a request has a non-empty value at location s. If dotted is set, a header value
+// must also contain the two dots of a JWT. If odd is not empty, a value that begins with a match of odd also counts
+// under another spelling of the name, or without the prefix.
+func hasValueAt(s v1alpha1.TokenSource, dotted bool, odd string) condition {
 	header, expr, respelled := strings.ToLower(s.Header), `\C*`, `\C*`
 	switch {
 	case s.Cookie != "":
@@ -85,11 +88,12 @@ func presentIn(s v1alpha1.TokenSource, dotted bool, odd string) condition {
 	if odd != "" && (s.Header == "" || s.Prefix != "") {
 		expr += `|(?i)` + respelled + odd + `\C*`
 	}
-	return headerIs(header, like(expr))
+	return headerMatches(header, regexMatcher(expr))
 }
 
-// nameSpellings returns the expression for the names that a backend may take for that of a cookie or a parameter. It
-// must ignore case. PHP drops leading spaces, and turns dots, spaces and an open bracket into underscores.
+// nameSpellings returns an expression for all names that a backend may treat as the given cookie or parameter name. The
+// caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and an
+// opening bracket into underscores.
 func nameSpellings(name string) string {
 	var b strings.Builder
 	b.WriteString(`(?:\+|%20)*`)

@@ -5,7 +5,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 )
 
-// condition is something that Envoy's RBAC filter can tell about a request.
+// condition is a predicate on a request that Envoy's RBAC filter can evaluate.
 type condition = *rbacv3.Principal
 
 func always() condition { return &rbacv3.Principal{Identifier: &rbacv3.Principal_Any{Any: true}} }
@@ -14,7 +14,7 @@ func not(c condition) condition {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_NotId{NotId: c}}
 }
 
-// allOf always holds without conditions.
+// allOf returns the conjunction of the conditions. It is always true if there are no conditions.
 func allOf(each ...condition) condition {
 	switch len(each) {
 	case 0:
@@ -25,8 +25,8 @@ func allOf(each ...condition) condition {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_AndIds{AndIds: &rbacv3.Principal_Set{Ids: each}}}
 }
 
-// oneOf never holds without conditions.
-func oneOf(each ...condition) condition {
+// anyOf returns the disjunction of the conditions. It is always false if there are no conditions.
+func anyOf(each ...condition) condition {
 	switch len(each) {
 	case 0:
 		return not(always())
@@ -36,8 +36,8 @@ func oneOf(each ...condition) condition {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_OrIds{OrIds: &rbacv3.Principal_Set{Ids: each}}}
 }
 
-// metadataAt matches the value that some keys lead to in a namespace of dynamic metadata.
-func metadataAt(namespace string, keys []string, value *matcherv3.ValueMatcher) *matcherv3.MetadataMatcher {
+// metadataMatcher matches the value at a path of keys in a dynamic metadata namespace.
+func metadataMatcher(namespace string, keys []string, value *matcherv3.ValueMatcher) *matcherv3.MetadataMatcher {
 	m := &matcherv3.MetadataMatcher{Filter: namespace, Value: value}
 	for _, key := range keys {
 		m.Path = append(m.Path, &matcherv3.MetadataMatcher_PathSegment{
@@ -46,7 +46,7 @@ func metadataAt(namespace string, keys []string, value *matcherv3.ValueMatcher) 
 	return m
 }
 
-func holds(m *matcherv3.MetadataMatcher) condition {
+func hasMetadata(m *matcherv3.MetadataMatcher) condition {
 	return &rbacv3.Principal{Identifier: &rbacv3.Principal_SourcedMetadata{
 		SourcedMetadata: &rbacv3.SourcedMetadata{MetadataMatcher: m}}}
 }

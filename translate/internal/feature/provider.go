@@ -10,24 +10,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// checkProviderURL validates a URL that the agent will fetch. Its errors do not quote it, since it may hold a password.
+// checkProviderURL validates a URL that the agent will fetch. Errors do not quote the URL, which may contain a
+// password.
 func (g *Guard) checkProviderURL(field, text string) error {
 	u, err := url.Parse(text)
 	if err != nil {
 		return fmt.Errorf("%s is no URL: write it like https://login.example.com", field)
 	}
-	if err := login.CheckURL(u, g.Loopback); err != nil {
+	if err := login.CheckURL(u, g.AllowLoopback); err != nil {
 		return fmt.Errorf("%s %w", field, err)
 	}
 	return nil
 }
 
-// providerAuthorities returns the certificates in a ConfigMap, or nil without a reference.
-func (g *Guard) providerAuthorities(field string, ref *v1alpha1.KeyRef) ([]byte, error) {
+// providerCAs returns the CA certificates in the referenced ConfigMap as PEM, or nil if ref is nil.
+func (g *Guard) providerCAs(field string, ref *v1alpha1.KeyRef) ([]byte, error) {
 	if ref == nil {
 		return nil, nil
 	}
-	text, err := Value(g.Objects, "ConfigMap", *ref, "ca.crt")
+	text, err := ReadValue(g.Objects, "ConfigMap", *ref, "ca.crt")
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", field, err)
 	}
@@ -38,7 +39,7 @@ func (g *Guard) providerAuthorities(field string, ref *v1alpha1.KeyRef) ([]byte,
 		}
 	}
 	if out == nil {
-		return nil, badData("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
+		return nil, invalidData("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
 	}
 	return out, nil
 }

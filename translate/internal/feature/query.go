@@ -6,9 +6,10 @@ import (
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 )
 
-// hideQuery keeps the query out of the default access logs, which prefer x-envoy-original-path to the path, if it may
-// carry credentials. From format.UnloggedQueries on, the virtual host does that for all answers, for which assembly
-// reads these settings. The header then serves only connections that still drain, and backends that read it.
+// hideQuery keeps the query string out of the default access logs if it may carry credentials. It sets
+// x-envoy-original-path, which those logs prefer to the path. From format.UnloggedQueries on, assembly reads the
+// settings recorded here and makes the virtual host hide the query for all responses. The header is then needed only
+// for connections that are still draining, and for backends that read it.
 func hideQuery(g *Guard) error {
 	a, before := valueOf(g.Spec.Authentication), len(g.Settings)
 	for _, s := range valueOf(a.JWT).From {
@@ -24,7 +25,7 @@ func hideQuery(g *Guard) error {
 	if len(g.Settings) == before {
 		return nil
 	}
-	g.run(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
+	g.addFilters(&headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
 		RequestMutations: []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Append{
 			Append: &corev3.HeaderValueOption{AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
 				Header: &corev3.HeaderValue{Key: "x-envoy-original-path", Value: "%PATH(NQ:PATH)%"}}}}}}})

@@ -27,93 +27,95 @@ import (
 )
 
 const (
-	// maxRequests keeps the rounding of a request's cost below 1 %.
+	// maxRequests is the highest rate limit. It keeps the rounding error in a request's cost below 1%.
 	maxRequests = resource.LimiterTokens / 100
-	// maxKey is the number of bytes of a header or claim that tell clients apart. It keeps a request to the limiter
-	// within the limits of HTTP/2, whose violation would end the connection that all clients share.
-	maxKey = 8192
-	// limiterTimeout only ends a request if the worker itself stands still.
+	// maxKeyLength is how many bytes of a header or claim are used to tell clients apart. It keeps calls to the limiter
+	// within HTTP/2's limits. Exceeding them would close the connection that all clients share.
+	maxKeyLength = 8192
+	// limiterTimeout expires only if the Envoy worker thread itself is stalled.
 	limiterTimeout = 10 * time.Second
 )
 
-// The names that cannot break out of Envoy's format strings.
+// These patterns match the header and claim names that are safe to embed in Envoy's format strings.
 var (
-	limitedHeader = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
-	limitedClaim  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+\\-]+$`)
+	safeHeaderName = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+	safeClaimName  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+\\-]+$`)
 )
 
-// limit is a valid rate limit.
+// limit is a validated rate limit.
 type limit struct {
-	// id is the same for the same settings in policies of the same namespace and name, wherever they stand in the list.
-	id       string
-	text     string // describes and orders the limit, so it has only the words of package frozen
-	requests int
-	class    resource.BucketClass
-	client   string // the format that yields what tells clients apart
-	hashed   bool   // the key is replaced with its hash, because it may be long or confidential
-	ofUsers  bool   // the client is known only after the login
-	global   bool
-	match    *v1alpha1.RequestMatch
-	when     condition // the requests that count, nil = all
+	// id is a hash of the limit's settings and of the policy's namespace and name. It does not depend on the limit's
+	// position in the list.
+	id           string
+	description  string // also orders the limits, so it uses only texts from package frozen
+	requests     int
+	class        resource.BucketClass
+	clientFormat string // format string that expands to the client's identity
+	hashed       bool   // the key is replaced with its hash, because it may be long or confidential
+	needsAuth    bool   // the client is known only after authentication
+	global       bool
+	match        *v1alpha1.RequestMatch
+	condition    condition // selects the requests to count; nil selects all
 }
 
-// cost returns the tokens that a request takes.
+// cost returns the number of tokens that a request takes from the bucket.
 func (l limit) cost() int { return resource.LimiterTokens / l.requests }
 
-// keyFormat returns the format that yields the name of a request's bucket. A header cannot end with a space, but a
-// claim can.
-func (l limit) keyFormat() string { return l.id + ":" + l.client + ";" }
+// keyFormat returns the Envoy format string that expands to the name of a request's bucket. The name ends in ";"
+// because a claim can end with a space, but a header value cannot.
+func (l limit) keyFormat() string { return l.id + ":" + l.clientFormat + ";" }
 
-// wait returns the seconds in which an empty bucket gains the tokens for a request.
-func (l limit) wait() int { return (int(l.class.Length.Seconds()) + l.requests - 1) / l.requests }
+// retryAfter returns how many seconds an empty bucket needs to refill enough for one request.
+func (l limit) retryAfter() int { return (int(l.class.Length.Seconds()) + l.requests - 1) / l.requests }
 
-// addLimitsOfStrangers adds the limits that need no login, so that they also protect the login.
-func addLimitsOfStrangers(g *Guard) error {
+// addPreAuthLimits adds the rate limits that do not depend on authentication. They run first, so that they also protect
+// the authentication step.
+func addPreAuthLimits(g *Guard) error {
 	all, err := limitsOf(g)
 	var texts []string
 	for _, l := range all {
-		texts = append(texts, l.text)
+		texts = append(texts, l.description)
 	}
-	if slices.ContainsFunc(all, func(l limit) bool { return l.when != nil }) {
+	if slices.ContainsFunc(all, func(l limit) bool { return l.condition != nil }) {
 		for _, l := range all {
-			g.Limits = append(g.Limits, g.selector(false, l.when, l.match, l.text))
+			g.Limits = append(g.Limits, g.newAccessRule(false, l.condition, l.match, l.description))
 		}
 	}
 	if len(all) > 0 {
 		g.describe("rateLimits", strings.Join(texts, "; "))
 	}
-	all = slices.DeleteFunc(all, func(l limit) bool { return l.ofUsers })
+	all = slices.DeleteFunc(all, func(l limit) bool { return l.needsAuth })
 	if len(all) > 0 {
-		charge(g, all)
+		addLimiterStage(g, all)
 	}
 	return err
 }
 
-// addLimitsOfUsers adds the limits by what the login has established.
-func addLimitsOfUsers(g *Guard) error {
+// addPostAuthLimits adds the rate limits that depend on claims or on headers that authentication sets.
+func addPostAuthLimits(g *Guard) error {
 	all, err := limitsOf(g)
-	all = slices.DeleteFunc(all, func(l limit) bool { return !l.ofUsers })
+	all = slices.DeleteFunc(all, func(l limit) bool { return !l.needsAuth })
 	if len(all) > 0 {
-		charge(g, all)
+		addLimiterStage(g, all)
 	}
 	return err
 }
 
-// charge adds the stage that counts a request for some limits.
-func charge(g *Guard, limits []limit) {
-	ask := askLimiter(limits)
-	if g.Reports {
-		expectRoom(g, ask)
+// addLimiterStage adds the stage that counts a request against the given limits.
+func addLimiterStage(g *Guard, limits []limit) {
+	ask := limiterFilter(limits)
+	if g.ReportOnly {
+		reportOverLimit(g, ask)
 	}
-	if counted := selectRequests(g, limits); g.takesShortcuts() {
-		countInWorker(g, limits, ask, counted)
+	if counted := setLimitFlags(g, limits); g.allowsFastPath() {
+		addLimitFastPath(g, limits, ask, counted)
 	} else {
-		g.askOnly(ask, counted)
+		g.enableOnlyIf(ask, counted)
 	}
-	g.await(ask)
+	g.addPausingFilters(ask)
 }
 
-// limitsOf returns the different limits of a policy, the smallest first.
+// limitsOf returns the distinct rate limits of a policy, sorted by their number of requests.
 func limitsOf(g *Guard) (out []limit, _ error) {
 	if n := len(g.Spec.RateLimits); n > resource.LimiterCharges {
 		return nil, fmt.Errorf("there are %d limits: keep at most %d", n, resource.LimiterCharges)
@@ -125,7 +127,9 @@ func limitsOf(g *Guard) (out []limit, _ error) {
 		}
 		out = append(out, l)
 	}
-	slices.SortFunc(out, func(a, b limit) int { return cmp.Or(a.requests-b.requests, cmp.Compare(a.text, b.text)) })
+	slices.SortFunc(out, func(a, b limit) int {
+		return cmp.Or(a.requests-b.requests, cmp.Compare(a.description, b.description))
+	})
 	return slices.CompactFunc(out, func(a, b limit) bool { return a.id == b.id }), nil
 }
 
@@ -143,7 +147,7 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 		return l, fmt.Errorf("scope is %q: write Proxy or Global", in.Scope)
 	}
 	l.class = resource.BucketClass{Period: resource.Periods[period], Shared: in.By == nil}
-	l.text = fmt.Sprintf(frozen.LimitRate, l.requests, l.class.Name)
+	l.description = fmt.Sprintf(frozen.LimitRate, l.requests, l.class.Name)
 	if in.By != nil {
 		if err := l.setClient(g, *in.By); err != nil {
 			return l, err
@@ -155,15 +159,16 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 		}
 	}
 	if l.global {
-		l.text += frozen.LimitOfProxies
+		l.description += frozen.LimitAllProxies
 	} else {
-		l.text += frozen.LimitOfProxy
+		l.description += frozen.LimitPerProxy
 	}
 	l.id = "limit-" + limitID(g.Policy, in)
 	return l, nil
 }
 
-// limitID has 128 bits, so that no tenant can find a name whose buckets are those of another tenant.
+// limitID returns a hash that identifies a limit. It has 128 bits, so that no tenant can find a policy name that shares
+// the buckets of another tenant.
 func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 	var by v1alpha1.LimitKey
 	if in.By != nil {
@@ -175,7 +180,7 @@ func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 	text := fmt.Appendf(nil, "%s/%s %d %s %s %s %s", policy.Namespace, policy.Name, in.Requests, in.Per,
 		cmp.Or(in.Scope, v1alpha1.ScopeProxy), by.Type, by.Name)
 	if in.Match != nil {
-		match, _ := json.Marshal(in.Match) // it has only strings
+		match, _ := json.Marshal(in.Match) // Marshal cannot fail, because a match has only strings.
 		text = append(append(text, ' '), match...)
 	}
 	sum := sha256.Sum256(text)
@@ -187,27 +192,28 @@ func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 	login := g.Spec.Authentication
 	switch {
 	case by.Type == v1alpha1.ByAddress && by.Name == "":
-		// The length leaves an IPv4 address whole.
-		l.client, l.hashed = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT(64)%", l.global
-	case by.Type == v1alpha1.ByHeader && limitedHeader.MatchString(by.Name):
+		// A prefix length of 64 shortens IPv6 addresses, and leaves IPv4 addresses unchanged.
+		l.clientFormat, l.hashed = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT(64)%", l.global
+	case by.Type == v1alpha1.ByHeader && safeHeaderName.MatchString(by.Name):
 		by.Name = strings.ToLower(by.Name)
-		l.client, l.hashed = fmt.Sprintf("%%REQ(%s):%d%%", by.Name, maxKey), true
-		l.ofUsers = setsHeader(login, by.Name)
+		l.clientFormat, l.hashed = fmt.Sprintf("%%REQ(%s):%d%%", by.Name, maxKeyLength), true
+		l.needsAuth = authSetsHeader(login, by.Name)
 	case by.Type == v1alpha1.ByClaim && (login == nil || login.JWT == nil && login.OIDC == nil):
 		return errors.New("by: a Claim needs authentication.jwt or authentication.oidc: add one")
-	case by.Type == v1alpha1.ByClaim && limitedClaim.MatchString(by.Name):
-		l.client, err = claimFormat(g, by.Name)
-		l.hashed, l.ofUsers = true, true
+	case by.Type == v1alpha1.ByClaim && safeClaimName.MatchString(by.Name):
+		l.clientFormat, err = claimFormat(g, by.Name)
+		l.hashed, l.needsAuth = true, true
 	default:
 		return fmt.Errorf("by: type %q with name %q is not valid: give Address without a name, or Header or Claim with "+
 			"one", by.Type, by.Name)
 	}
-	l.text += strings.TrimRight(frozen.LimitBy+strings.ToLower(string(by.Type))+" "+by.Name, " ")
+	l.description += strings.TrimRight(frozen.LimitBy+strings.ToLower(string(by.Type))+" "+by.Name, " ")
 	return err
 }
 
-// setsHeader reports whether a login sets a header, whose value only then says who the user is.
-func setsHeader(login *v1alpha1.Authentication, header string) bool {
+// authSetsHeader reports whether authentication sets a header. Such a header identifies the user only after
+// authentication has run.
+func authSetsHeader(login *v1alpha1.Authentication, header string) bool {
 	same := func(name string) bool { return strings.EqualFold(name, header) }
 	fromClaim := func(h v1alpha1.ClaimHeader) bool { return same(h.Header) }
 	a := valueOf(login)
@@ -216,22 +222,23 @@ func setsHeader(login *v1alpha1.Authentication, header string) bool {
 		slices.ContainsFunc(valueOf(a.Forward).ResponseHeaders, same)
 }
 
-// claimFormat returns the format that yields a claim of the token that a policy has validated.
+// claimFormat returns the Envoy format string that expands to a claim of the token that the policy has validated.
 func claimFormat(g *Guard, name string) (string, error) {
 	path, err := splitClaim(name)
 	if err != nil || slices.ContainsFunc(path, func(key string) bool { return strings.Contains(key, `\`) }) {
 		return "", fmt.Errorf("by: %q is no name of a claim: write it like sub or org.id", name)
 	}
 	path = append([]string{payloadNamespace, g.payloadKey()}, path...)
-	if strings.Contains(name, ":") { // it would separate keys; CEL takes longer to load
-		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxKey), nil
+	// DYNAMIC_METADATA splits keys at colons. CEL is slower to load, so only these names use it.
+	if strings.Contains(name, ":") {
+		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxKeyLength), nil
 	}
-	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxKey), nil
+	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxKeyLength), nil
 }
 
-// askLimiter returns the filter that charges the buckets of some limits. No header of the client is passed on, so a
-// client has no say in keys or costs. A proxy without a limiter answers 503.
-func askLimiter(limits []limit) *authzv3.ExtAuthz {
+// limiterFilter returns the ext_authz filter that calls the limiter for the given limits. It forwards no client
+// headers, so a client cannot choose its own keys or costs. A proxy without a limiter answers 503.
+func limiterFilter(limits []limit) *authzv3.ExtAuthz {
 	response := &authzv3.AuthorizationResponse{AllowedClientHeaders: headerList("retry-after")}
 	var forQuota []string
 	for _, l := range limits {
@@ -246,20 +253,20 @@ func askLimiter(limits []limit) *authzv3.ExtAuthz {
 		TransportApiVersion: corev3.ApiVersion_V3, StatPrefix: "limits",
 		StatusOnError:     &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		DisallowedHeaders: headerList("authorization"),
-		// Otherwise a refusal counts as a response of the backend.
+		// Otherwise a denied request would count as a response from the backend.
 		ChargeClusterResponseStats: wrapperspb.Bool(false),
 		Services: &authzv3.ExtAuthz_HttpService{HttpService: &authzv3.HttpService{
 			ServerUri: &corev3.HttpUri{Uri: "http://limiter", Timeout: durationpb.New(limiterTimeout),
 				HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: resource.Limiter}},
 			PathOverride:          "/",
-			AuthorizationRequest:  &authzv3.AuthorizationRequest{HeadersToAdd: charges(limits)},
+			AuthorizationRequest:  &authzv3.AuthorizationRequest{HeadersToAdd: limiterHeaders(limits)},
 			AuthorizationResponse: response,
 		}},
 	}
 }
 
-// charges returns the headers of a request to the limiter.
-func charges(limits []limit) (out []*corev3.HeaderValue) {
+// limiterHeaders returns the request headers that tell the limiter which buckets to charge, and how much.
+func limiterHeaders(limits []limit) (out []*corev3.HeaderValue) {
 	add := func(name, value string) { out = append(out, &corev3.HeaderValue{Key: name, Value: value}) }
 	var hashed []string
 	used := map[resource.BucketClass]int{}
@@ -269,7 +276,7 @@ func charges(limits []limit) (out []*corev3.HeaderValue) {
 		add(l.class.KeyHeader(i), l.keyFormat())
 		add(l.class.CostHeader(i), l.costFormat())
 		if i == 0 { // the smallest limit of a class has the longest wait
-			add(l.class.WaitHeader(), strconv.Itoa(l.wait()))
+			add(l.class.WaitHeader(), strconv.Itoa(l.retryAfter()))
 		}
 		if l.hashed {
 			hashed = append(hashed, l.class.KeyHeader(i))

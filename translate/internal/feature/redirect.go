@@ -9,31 +9,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// Redirect answers with a Location. matches are those of the rule.
+// Redirect returns a filter that answers with a redirect. matches are the matches of the filter's rule.
 func Redirect(in gatewayv1.HTTPRequestRedirectFilter, matches []gatewayv1.HTTPRouteMatch) (Filter, error) {
-	out := Filter{Name: "RequestRedirect", Does: Answers | DependsOnListener, Excludes: forwards}
+	out := Filter{Name: "RequestRedirect", Traits: Answers | DependsOnListener, Excludes: needsBackend}
 	out.Edit = func(r *routev3.Route, at Place) {
-		to := redirection(in, at)
+		to := redirectTarget(in, at)
 		r.Action = envoy.Redirect(to)
 		if to.HidePort {
 			r.TypedPerFilterConfig[envoy.LocationFilter] = envoy.PlainLocation
 		}
 	}
 	if in.Path != nil {
-		out.Does |= setsPath
+		out.Traits |= setsPath
 	}
 	if code := valueOf(in.StatusCode); !envoy.RedirectCode(code) {
 		return out, fmt.Errorf("status code %d is not supported: use 301, 302, 303, 307 or 308", code)
 	}
-	return out, checkModifier(in.Path, matches)
+	return out, checkPathModifier(in.Path, matches)
 }
 
 var wellKnownPorts = map[string]int32{"http": 80, "https": 443}
 
-// redirection returns the target of a redirect. The port is that of the filter, else the default port of the filter's
-// scheme, else the listener's. It is never that of the Host header, which may belong to a proxy in front of Envoy. The
-// Location omits the default port of a scheme.
-func redirection(f gatewayv1.HTTPRequestRedirectFilter, at Place) envoy.Redirection {
+// redirectTarget returns the target of a redirect. It uses the filter's port, or else the default port of the filter's
+// scheme, or else the listener's port. It never uses the port in the Host header, which may belong to a proxy in front
+// of Envoy. The Location header omits the scheme's default port.
+func redirectTarget(f gatewayv1.HTTPRequestRedirectFilter, at Place) envoy.Redirection {
 	out := envoy.Redirection{Scheme: valueOf(f.Scheme), Host: string(valueOf(f.Hostname)), Code: valueOf(f.StatusCode)}
 	scheme, port := at.Scheme, at.Port
 	if out.Scheme != "" {

@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// rewriteByRegex replaces the beginning of the path that reaches the backend, or that a redirect leads to. The pattern
-// is anchored, because Envoy replaces every match.
+// rewriteByRegex returns a filter that rewrites the beginning of the path, either for the backend or in a redirect's
+// Location. The pattern is anchored, because Envoy replaces every match.
 func rewriteByRegex(in *v1alpha1.RegexRewrite, check func(string) error) (Filter, error) {
 	anchored := "^(?:" + in.Pattern + ")"
 	groups, err := checkPattern(in.Pattern, anchored, check)
@@ -28,18 +28,19 @@ func rewriteByRegex(in *v1alpha1.RegexRewrite, check func(string) error) (Filter
 		return Filter{}, fmt.Errorf("replacement: %w", err)
 	}
 	rewrite := &envoy.PathRewrite{Pattern: &matcherv3.RegexMatcher{Regex: anchored}, Substitution: with}
-	return Filter{Does: setsPath, Excludes: setsPath, Edit: func(r *routev3.Route, _ Place) {
+	return Filter{Traits: setsPath, Excludes: setsPath, Edit: func(r *routev3.Route, _ Place) {
 		if a := r.GetRoute(); a != nil {
 			a.RegexRewrite = rewrite
 		}
-		if a := r.GetRedirect(); a != nil && a.PathRewriteSpecifier == nil { // else it is a backend's, and wins
+		// A path that is already set comes from a backendRef's filter, and takes precedence.
+		if a := r.GetRedirect(); a != nil && a.PathRewriteSpecifier == nil {
 			a.PathRewriteSpecifier = &routev3.RedirectAction_RegexRewrite{RegexRewrite: rewrite}
 		}
 	}}, nil
 }
 
-// checkPattern returns the number of groups of a pattern. It checks both forms, because each can be valid without the
-// other: "a)(b" and "\Qa".
+// checkPattern validates a pattern and returns its number of groups. It checks both the plain and the anchored form,
+// because one can be valid while the other is not, as with "a)(b" and "\Qa".
 func checkPattern(pattern, anchored string, check func(string) error) (groups int, err error) {
 	if strings.ContainsFunc(pattern, func(c rune) bool { return c > unicode.MaxASCII }) {
 		return 0, errors.New("paths have only ASCII characters: write others as in a URL, such as %C3%A4")
@@ -60,7 +61,7 @@ func checkPattern(pattern, anchored string, check func(string) error) (groups in
 	return expr.NumSubexp(), nil
 }
 
-// replacementPart matches the next part of a replacement: a group in either spelling, or a character of a path.
+// replacementPart matches the next part of a replacement: a group reference ($1 or ${1}), or a path character.
 var replacementPart = regexp.MustCompile(`^(?:\$(\d+)|\$\{(\d+)\}|\$\$|%[0-9A-Fa-f]{2}|[-A-Za-z0-9/._~!&'()*+,;=:@])`)
 
 // substitution converts a replacement to the syntax of RE2.
@@ -83,7 +84,7 @@ func substitution(replacement string, groups int) (string, error) {
 			out.WriteString(strings.Replace(part[0], "$$", "$", 1))
 			continue
 		}
-		group, _ := strconv.Atoi(part[1] + part[2]) // too many digits give the largest number
+		group, _ := strconv.Atoi(part[1] + part[2]) // On overflow, Atoi returns the largest int.
 		if group < 1 || group > min(groups, 9) {
 			return "", fmt.Errorf("%s is no group: the pattern has %d, and only $1 to $9 can be used; before a "+
 				"digit, write ${1}", part[0], groups)

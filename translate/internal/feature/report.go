@@ -18,29 +18,30 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// In the mode Report, each check runs in a form that neither refuses nor changes a request, and leaves its result in
-// dynamic metadata. A last filter counts the requests that fail one, and the agent logs them.
+// In Report mode, each check runs in a form that neither denies nor changes a request, and stores its result in dynamic
+// metadata. A final filter counts the requests that fail any check, and the agent logs them.
 
 const (
-	askedNamespace = "envoy.filters.http.ext_authz"
-	// overLimit is the header that the limiter sends only with a refusal.
-	overLimit = "retry-after"
+	extAuthzNamespace = "envoy.filters.http.ext_authz"
+	// overLimitHeader is the header that the limiter sends only when it denies a request.
+	overLimitHeader = "retry-after"
 )
 
-// checkMode also makes the logins of a reporting policy leave the headers of a request alone.
+// checkMode validates the mode field. In Report mode, it also changes a copy of the spec so that authentication neither
+// sets nor removes headers.
 func checkMode(g *Guard) error {
 	switch mode, a := g.Spec.Mode, valueOf(g.Spec.Authentication); {
 	case mode != "" && mode != v1alpha1.ModeEnforce && mode != v1alpha1.ModeReport:
 		return fmt.Errorf("%q is unknown: write Enforce or Report", mode)
-	case !g.Reports:
+	case !g.ReportOnly:
 		return nil
 	case g.Spec.Public || a.OIDC != nil || a.Forward != nil:
 		return errors.New("public, oidc and forward cannot report: remove that field, or the mode")
 	}
-	if readsOwnHeader(g.Spec) {
+	if readsIdentityHeader(g.Spec) {
 		return errors.New("a reporting login sets no header, so no rule or limit can read one: use a claim instead")
 	}
-	g.wouldSet = IdentityHeaders(&v1alpha1.AccessPolicySpec{Authentication: g.Spec.Authentication})
+	g.wouldSetHeaders = IdentityHeaders(&v1alpha1.AccessPolicySpec{Authentication: g.Spec.Authentication})
 	g.Spec = g.Spec.DeepCopy()
 	a := valueOf(g.Spec.Authentication)
 	if a.JWT != nil {
@@ -55,8 +56,9 @@ func checkMode(g *Guard) error {
 	return nil
 }
 
-// readsOwnHeader reports whether a rule or a limit of a policy depends on a header that its login sets.
-func readsOwnHeader(spec *v1alpha1.AccessPolicySpec) bool {
+// readsIdentityHeader reports whether a rule or rate limit depends on a header that the policy's own authentication
+// sets.
+func readsIdentityHeader(spec *v1alpha1.AccessPolicySpec) bool {
 	var read []v1alpha1.HeaderMatch
 	for _, rule := range spec.Rules {
 		read = append(read, valueOf(rule.Match).Headers...)
@@ -68,32 +70,34 @@ func readsOwnHeader(spec *v1alpha1.AccessPolicySpec) bool {
 		}
 	}
 	return slices.ContainsFunc(read, func(h v1alpha1.HeaderMatch) bool {
-		return setsHeader(spec.Authentication, h.Name)
+		return authSetsHeader(spec.Authentication, h.Name)
 	})
 }
 
-// demand answers 403 unless all conditions hold. A reporting policy only notes that.
-func (g *Guard) demand(check string, all ...condition) {
-	if g.Reports {
-		g.expect(check, allOf(all...))
+// requireAll answers 403 unless all conditions hold. In Report mode, it only reports the failure.
+func (g *Guard) requireAll(check string, all ...condition) {
+	if g.ReportOnly {
+		g.reportUnless(check, allOf(all...))
 	} else {
-		g.run(require(check, all))
+		g.addFilters(rbacFilter(check, all))
 	}
 }
 
-// expect makes a reporting policy report the requests that fail a check. The first one that fails is named.
-func (g *Guard) expect(check string, c condition) {
-	if !g.Reports {
+// reportUnless makes a policy in Report mode report the requests for which c is false. A report names the first check
+// that failed. In Enforce mode, reportUnless does nothing.
+func (g *Guard) reportUnless(check string, c condition) {
+	if !g.ReportOnly {
 		return
 	}
-	if g.failures == nil {
-		g.failures = map[string]condition{}
+	if g.failureConditions == nil {
+		g.failureConditions = map[string]condition{}
 	}
-	g.failures[fmt.Sprintf("%03d %s", len(g.failures), check)] = not(c)
+	g.failureConditions[fmt.Sprintf("%03d %s", len(g.failureConditions), check)] = not(c)
 }
 
-// shadow keeps the questions among some filters from refusing a request, also if nobody answers them.
-func shadow(filters []proto.Message) {
+// setShadowMode puts the ext_authz filters into shadow mode, in which they never deny a request, even if the call
+// fails.
+func setShadowMode(filters []proto.Message) {
 	for _, f := range filters {
 		if ask, ok := f.(*authzv3.ExtAuthz); ok {
 			ask.ShadowMode = true
@@ -101,55 +105,58 @@ func shadow(filters []proto.Message) {
 	}
 }
 
-// expectLogin expects what a login leaves in dynamic metadata if it admits a request.
-func expectLogin(g *Guard) error {
-	for _, w := range loginsOf(g.Spec) {
-		admitted := holds(metadataAt(askedNamespace, []string{g.payloadKey()}, anything()))
-		if w == byJWT {
-			admitted = g.claimMatches([]string{"iss"}, anything())
+// reportAuthFailures reports the requests that fail authentication. It detects them by the absence of the dynamic
+// metadata that successful authentication stores.
+func reportAuthFailures(g *Guard) error {
+	for _, w := range authMethodsOf(g.Spec) {
+		admitted := hasMetadata(metadataMatcher(extAuthzNamespace, []string{g.payloadKey()}, presentMatcher()))
+		if w == authJWT {
+			admitted = g.claimMatches([]string{"iss"}, presentMatcher())
 		}
-		g.expect("authentication."+string(w), g.ways.only(admitted, w))
+		g.reportUnless("authentication."+string(w), g.auth.onlyFor(admitted, w))
 	}
 	return nil
 }
 
-// expectRoom makes a question to the limiter leave its refusal in dynamic metadata.
-func expectRoom(g *Guard, ask *authzv3.ExtAuthz) {
-	ask.GetHttpService().AuthorizationResponse.DynamicMetadataFromHeaders = headerList(overLimit)
-	if g.limited {
+// reportOverLimit makes a call to the limiter store a denial in dynamic metadata, and reports the denied requests.
+func reportOverLimit(g *Guard, ask *authzv3.ExtAuthz) {
+	ask.GetHttpService().AuthorizationResponse.DynamicMetadataFromHeaders = headerList(overLimitHeader)
+	if g.usesLimiter {
 		return
 	}
-	g.limited = true
-	none := &structpb.Struct{Fields: map[string]*structpb.Value{overLimit: structpb.NewStringValue("")}}
-	g.run(&setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{ // an earlier policy may have left its own
-		{MetadataNamespace: askedNamespace, AllowOverwrite: true, Value: none}}})
-	g.expect("rateLimits", holds(metadataAt(askedNamespace, []string{overLimit},
-		&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactly("")}})))
+	g.usesLimiter = true
+	none := &structpb.Struct{Fields: map[string]*structpb.Value{overLimitHeader: structpb.NewStringValue("")}}
+	// Clear any denial that an earlier policy has stored.
+	g.addFilters(&setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{
+		{MetadataNamespace: extAuthzNamespace, AllowOverwrite: true, Value: none}}})
+	g.reportUnless("rateLimits", hasMetadata(metadataMatcher(extAuthzNamespace, []string{overLimitHeader},
+		&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactMatcher("")}})))
 }
 
-func anything() *matcherv3.ValueMatcher {
+func presentMatcher() *matcherv3.ValueMatcher {
 	return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_PresentMatch{PresentMatch: true}}
 }
 
-// addReport counts and logs the requests that fail a check. It withdraws all that tells others of a restriction.
+// addReport counts and logs the requests that fail a check in Report mode. It also clears the fields that tell other
+// packages about restrictions, because the policy enforces none.
 func addReport(g *Guard) error {
-	if !g.Reports {
+	if !g.ReportOnly {
 		return nil
 	}
 	g.Trial = &record.Trial{Addresses: g.Addresses, Rules: g.Rules, Anonymous: g.Anonymous, Limits: g.Limits}
-	g.Addresses, g.Rules, g.Anonymous, g.Exceptions, g.Limits, g.Quota = nil, nil, nil, nil, nil, nil
+	g.Addresses, g.Rules, g.Anonymous, g.Exceptions, g.Limits, g.GlobalLimits = nil, nil, nil, nil, nil, nil
 	for i := range g.Settings {
 		g.Settings[i].Field = "report." + g.Settings[i].Field
 	}
 	g.describe("mode", string(v1alpha1.ModeReport))
-	failed := flag(resource.ReportPrefix + g.payloadKey() + ".")
-	count := failed.set(g.failures)
+	failed := requestFlag(resource.ReportPrefix + g.payloadKey() + ".")
+	count := failed.setterFilter(g.failureConditions)
 	count.ShadowRules.Action = rbacv3.RBAC_DENY
 	log, err := envoy.LogRefusal(envoy.Report{Policy: g.payloadKey(), Namespace: flagNamespace, Key: failed.key()})
 	if err != nil {
 		return err
 	}
-	log.FilterEnabledMetadata = metadataAt(flagNamespace, []string{failed.key()}, anything())
-	g.await(count, log)
+	log.FilterEnabledMetadata = metadataMatcher(flagNamespace, []string{failed.key()}, presentMatcher())
+	g.addPausingFilters(count, log)
 	return nil
 }

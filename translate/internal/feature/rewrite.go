@@ -11,9 +11,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// Rewrite changes the host or the path with which requests reach a backend. matches are those of the rule.
+// Rewrite returns a filter that changes the host or path of requests to a backend. matches are the matches of the
+// filter's rule.
 func Rewrite(in *gatewayv1.HTTPURLRewriteFilter, matches []gatewayv1.HTTPRouteMatch) (Filter, error) {
-	out := Filter{Name: "URLRewrite", Does: forwards, Edit: func(r *routev3.Route, at Place) {
+	out := Filter{Name: "URLRewrite", Traits: needsBackend, Edit: func(r *routev3.Route, at Place) {
 		a := r.GetRoute()
 		if a == nil {
 			return
@@ -30,14 +31,14 @@ func Rewrite(in *gatewayv1.HTTPURLRewriteFilter, matches []gatewayv1.HTTPRouteMa
 		}
 	}}
 	if in.Path != nil {
-		out.Does |= setsPath
+		out.Traits |= setsPath
 	}
-	return out, checkModifier(in.Path, matches)
+	return out, checkPathModifier(in.Path, matches)
 }
 
-// checkModifier rejects a path modifier that cannot work. A prefix can be replaced only if all matches are prefixes.
-// The new path must not have a query, because Envoy appends the request's own query after a second "?".
-func checkModifier(m *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRouteMatch) error {
+// checkPathModifier rejects a path modifier that cannot work. A prefix can be replaced only if all matches are prefix
+// matches. The new path must not have a query, because Envoy appends the request's own query after a second "?".
+func checkPathModifier(m *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRouteMatch) error {
 	if m == nil {
 		return nil
 	}
@@ -50,7 +51,7 @@ func checkModifier(m *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRouteM
 	case gatewayv1.FullPathHTTPPathModifier:
 		return nil
 	case gatewayv1.PrefixMatchHTTPPathModifier:
-		if i := slices.IndexFunc(matches, isNoPrefix); i >= 0 {
+		if i := slices.IndexFunc(matches, isNonPrefixMatch); i >= 0 {
 			return fmt.Errorf(
 				"replacePrefixMatch needs matches of type PathPrefix: change match %d, or use replaceFullPath", i)
 		}
@@ -59,6 +60,6 @@ func checkModifier(m *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRouteM
 	return fmt.Errorf("path modifier %s is not supported: use ReplaceFullPath or ReplacePrefixMatch", m.Type)
 }
 
-func isNoPrefix(m gatewayv1.HTTPRouteMatch) bool {
+func isNonPrefixMatch(m gatewayv1.HTTPRouteMatch) bool {
 	return m.Path != nil && m.Path.Type != nil && *m.Path.Type != gatewayv1.PathMatchPathPrefix
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// Extension is a RouteFilter, with what it needs to know about the route that names it.
+// Extension is a RouteFilter together with the context of the route that refers to it.
 type Extension struct {
 	Spec    *v1alpha1.RouteFilterSpec
 	Objects Objects
@@ -16,20 +16,20 @@ type Extension struct {
 	CheckRegex func(string) error
 }
 
-// RegexRewrite returns the filter of the member regexRewrite, and its text for people.
+// RegexRewrite compiles the regexRewrite field. It returns the filter and a human-readable description.
 func (e Extension) RegexRewrite() (Filter, string, error) {
 	in := e.Spec.RegexRewrite
 	out, err := rewriteByRegex(in, e.CheckRegex)
 	return out, fmt.Sprintf("%q to %q", in.Pattern, in.Replacement), err
 }
 
-// DirectResponse returns the filter of the member directResponse, and its text for people.
+// DirectResponse compiles the directResponse field. It returns the filter and a human-readable description.
 func (e Extension) DirectResponse() (Filter, string, error) {
-	out, err := respond(e.Spec.DirectResponse, e.Objects, e.GRPC)
+	out, err := directResponseFilter(e.Spec.DirectResponse, e.Objects, e.GRPC)
 	return out, fmt.Sprint(e.Spec.DirectResponse.Status), err
 }
 
-// CORS returns the filter of the member cors, and its text for people.
+// CORS compiles the cors field. It returns the filter and a human-readable description.
 func (e Extension) CORS() (Filter, string, error) {
 	var exposed []string
 	if e.GRPC {
@@ -37,5 +37,5 @@ func (e Extension) CORS() (Filter, string, error) {
 	}
 	out, err := CORS(e.Spec.CORS, exposed...)
 	out.Excludes = AnswersPreflights
-	return out, strings.Join(plainStrings(e.Spec.CORS.AllowOrigins), ", "), err
+	return out, strings.Join(toStrings(e.Spec.CORS.AllowOrigins), ", "), err
 }

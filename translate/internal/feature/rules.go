@@ -7,7 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// ruleFlag has the number of the first rule that matches a request, or noRule.
+// ruleFlag holds the index of the first rule that matches a request, or noRule.
 var ruleFlag = newFlag("rule")
 
 const noRule = "none"
@@ -28,7 +28,7 @@ func addRules(g *Guard) error {
 			return fmt.Errorf("entry %d has no match and takes all requests, so the rules after it are never "+
 				"reached: put it last", i)
 		}
-		c, text, err := g.match(rule.Match, reading(!allows))
+		c, text, err := g.compileMatch(rule.Match, matchMode(!allows))
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
 		}
@@ -37,17 +37,17 @@ func addRules(g *Guard) error {
 		if allows {
 			allowing = append(allowing, number)
 		} else {
-			g.expect(fmt.Sprintf("rules[%d]", i), not(ruleFlag.is(number)))
+			g.reportUnless(fmt.Sprintf("rules[%d]", i), not(ruleFlag.hasValue(number)))
 		}
 		texts = append(texts, strings.ToLower(string(rule.Action))+" "+text)
-		g.Rules = append(g.Rules, g.selector(allows, c, rule.Match, ""))
+		g.Rules = append(g.Rules, g.newAccessRule(allows, c, rule.Match, ""))
 	}
 	if len(allowing) == 0 {
-		g.notice("rules", "none allows, so they admit nobody: to admit the "+
+		g.addNotice("rules", "none allows, so they admit nobody: to admit the "+
 			"requests that no rule denies, end them with {action: Allow}")
 	}
 	g.describe("rules", strings.Join(texts, "; "))
-	g.run(g.choose(ruleFlag, numbers))
-	g.demand("rules", ruleFlag.is(allowing...))
+	g.addFilters(g.userFlagFilter(ruleFlag, numbers))
+	g.requireAll("rules", ruleFlag.hasValue(allowing...))
 	return nil
 }

@@ -7,14 +7,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// selector repeats a rule, an exception or a limit for explanations and plans. c and in are nil for all requests.
-func (g *Guard) selector(allows bool, c condition, in *v1alpha1.RequestMatch, text string) record.AccessRule {
+// newAccessRule describes a rule, a skipAuthentication entry or a rate limit, for use in explanations and plans. c and
+// in are nil if it applies to all requests.
+func (g *Guard) newAccessRule(allows bool, c condition, in *v1alpha1.RequestMatch, text string) record.AccessRule {
 	out := record.AccessRule{Allows: allows, Text: text}
 	if c == nil {
 		c = always()
 	}
 	match := valueOf(in)
-	out.When, out.Methods, out.Addresses = g.encode(c), match.Methods, match.Addresses
+	out.When, out.Methods, out.Addresses = g.marshalCondition(c), match.Methods, match.Addresses
 	for _, p := range match.Paths {
 		out.Paths = append(out.Paths, describePath(p))
 	}

@@ -18,20 +18,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
 
-// A login checks one value of a request, and a backend may read another: the last cookie of a name, the second word of
-// a header, or a parameter whose name is percent-encoded. Envoy also mixes the claims of several valid tokens. So the
-// places of a login must hold a single value.
+// Authentication checks one value in a request, but a backend may read a different one: the last cookie with that name,
+// the second word of a header, or a parameter whose name is percent-encoded. Envoy also merges the claims of several
+// valid tokens. So the credential locations of a method must hold only one value in total.
 
-// singleNamespace has the settings and the result of singleScript in dynamic metadata.
-const singleNamespace = "fleetgate.single"
+// singleValueNamespace is the dynamic metadata namespace for the settings and the result of singleValueScript.
+const singleValueNamespace = "fleetgate.single"
 
 //go:embed single.lua
-var singleSource string
+var singleValueSource string
 
-// singleScript lacks comments and indentation, because each Envoy route holds a copy.
-var singleScript = regexp.MustCompile(`(?m)^(?:--.*\n|\s+)`).ReplaceAllString(singleSource, "")
+// singleValueScript is single.lua without comments and indentation, because each Envoy route holds a copy.
+var singleValueScript = regexp.MustCompile(`(?m)^(?:--.*\n|\s+)`).ReplaceAllString(singleValueSource, "")
 
-// requireSingleToken refuses a request unless the places of a provider hold at most one token.
+// requireSingleToken denies a request that has more than one token in the provider's token locations.
 func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 	var names []string
 	prefixes := map[string][]string{}
@@ -43,8 +43,9 @@ func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 		prefixes[name] = append(prefixes[name], h.ValuePrefix)
 	}
 	if slices.Equal(names, []string{"authorization"}) && len(p.FromCookies)+len(p.FromParams) == 0 {
-		if only := prefixes[names[0]]; !slices.Contains(only, "") { // Otherwise Envoy takes the whole header for a token.
-			g.demand("authentication.jwt", g.ways.only(singleInAuthorization(only), byJWT))
+		// With an empty prefix, Envoy treats the whole header as the token.
+		if only := prefixes[names[0]]; !slices.Contains(only, "") {
+			g.requireAll("authentication.jwt", g.auth.onlyFor(hasSingleAuthToken(only), authJWT))
 		}
 		return
 	}
@@ -58,23 +59,26 @@ func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 	for _, name := range p.FromParams {
 		places = append(places, "query :path "+name)
 	}
-	g.requireSingle(byJWT, "Bearer", places)
+	g.requireSingleValue(authJWT, "Bearer", places)
 }
 
-// singleInAuthorization spares the usual policy the script. A condition sees each line of a header alone, but Envoy has
-// joined those of Authorization. A value without the dots of a token is left to the login, which answers 401.
-func singleInAuthorization(prefixes []string) condition {
+// hasSingleAuthToken returns the condition that the Authorization header holds at most one token. It lets the most
+// common policies avoid the Lua script. RBAC normally sees each line of a repeated header separately, but Envoy has
+// already joined the lines of Authorization. A value without the dots of a JWT is left to the JWT filter, which answers
+// 401.
+func hasSingleAuthToken(prefixes []string) condition {
 	var quoted []string
 	for _, prefix := range prefixes {
 		quoted = append(quoted, regexp.QuoteMeta(prefix))
 	}
 	prefix := "(?:" + strings.Join(quoted, "|") + ")"
-	return oneOf(headerIs("authorization", like(prefix+`[^\w.-]*[\w.-]+[^\w.-]*`)),
-		not(headerIs("authorization", like(`\C*`+prefix+`\C*\.\C*\.\C*`))))
+	return anyOf(headerMatches("authorization", regexMatcher(prefix+`[^\w.-]*[\w.-]+[^\w.-]*`)),
+		not(headerMatches("authorization", regexMatcher(`\C*`+prefix+`\C*\.\C*\.\C*`))))
 }
 
-// requireSingleKey refuses a request whose places hold different API keys. It is for keys that backends get. The agent
-// checks only the first place, and Authorization after another place may hold a token of the application.
+// requireSingleKey denies a request that has different API keys in its key locations. This matters if keys are
+// forwarded to backends, because the agent checks only the first location. The Authorization header is ignored unless
+// it is the first location, because it may hold the application's own token.
 func requireSingleKey(g *Guard, from []credential.Source) {
 	var places []string
 	challenge := "APIKey"
@@ -91,52 +95,56 @@ func requireSingleKey(g *Guard, from []credential.Source) {
 		}
 	}
 	if len(places) > 1 || slices.ContainsFunc(from, func(s credential.Source) bool { return s.Header == "" }) {
-		g.requireSingle(byAPIKey, challenge, places)
+		g.requireSingleValue(authAPIKey, challenge, places)
 	}
 }
 
-// requireSingle answers 401 to the requests of a way that have different values in some places. A place is a kind, a
-// header, and the name of a cookie or parameter or else the prefixes, between tabs. The settings are texts, because
-// Envoy would join lists with those of an earlier policy. If the script fails, the request gets 403.
-func (g *Guard) requireSingle(w way, challenge string, places []string) {
+// requireSingleValue answers 401 to requests that use method w and have different values in the given places. If the
+// script fails, the request gets 403.
+//
+// Each place has three parts, separated by spaces: a kind, a header, and either a cookie or parameter name or a
+// tab-separated list of prefixes. The settings are strings and not lists, because Envoy would append a list to the list
+// of an earlier policy.
+func (g *Guard) requireSingleValue(w authMethod, challenge string, places []string) {
 	flag, value := "", ""
-	if g.ways.choices != nil {
-		flag, value = g.ways.flag.key(), g.ways.values(w)[0]
+	if g.auth.choices != nil {
+		flag, value = g.auth.flag.key(), g.auth.flagValues(w)[0]
 	}
-	if g.Reports {
+	if g.ReportOnly {
 		challenge = ""
 	}
 	settings := &structpb.Struct{Fields: map[string]*structpb.Value{
 		"places": structpb.NewStringValue(strings.Join(places, "\n") + "\n"),
-		"keys":   structpb.NewBoolValue(w == byAPIKey), "challenge": structpb.NewStringValue(challenge),
+		"keys":   structpb.NewBoolValue(w == authAPIKey), "challenge": structpb.NewStringValue(challenge),
 		"flag": structpb.NewStringValue(flag), "way": structpb.NewStringValue(value),
 		"passed": structpb.NewBoolValue(false)}}
-	g.run(&setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{
-		{MetadataNamespace: singleNamespace, AllowOverwrite: true, Value: settings}}},
+	g.addFilters(&setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{
+		{MetadataNamespace: singleValueNamespace, AllowOverwrite: true, Value: settings}}},
 		&luav3.Lua{SharedVmId: "single", ClearRouteCache: wrapperspb.Bool(false),
 			DefaultSourceCode: &corev3.DataSource{
-				Specifier: &corev3.DataSource_InlineString{InlineString: singleScript}}})
-	passed := holds(metadataAt(singleNamespace, []string{"passed"},
+				Specifier: &corev3.DataSource_InlineString{InlineString: singleValueScript}}})
+	passed := hasMetadata(metadataMatcher(singleValueNamespace, []string{"passed"},
 		&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: true}}))
-	g.demand("authentication."+string(w), g.ways.only(passed, w))
+	g.requireAll("authentication."+string(w), g.auth.onlyFor(passed, w))
 }
 
-// refuseUnchecked answers 403 to a request that takes one way, and also has a password or an API key that backends get.
-// These could not tell that nobody has checked it. A token needs no such check, because its way comes first.
-func refuseUnchecked(g *Guard) {
+// denyUncheckedCredentials answers 403 to a request that authenticates with one method, and also carries a password or
+// API key that is forwarded to backends. A backend could not tell that this second credential was never checked. Tokens
+// need no such check, because JWT authentication is chosen first.
+func denyUncheckedCredentials(g *Guard) {
 	a, all := g.Spec.Authentication, []condition(nil)
 	if valueOf(a.Basic).ForwardCredentials && a.JWT != nil {
-		all = append(all, g.ways.only(not(presents(a, byBasic)), byJWT))
+		all = append(all, g.auth.onlyFor(not(hasCredentials(a, authBasic)), authJWT))
 	}
 	if valueOf(a.APIKey).ForwardCredentials && (a.JWT != nil || a.Basic != nil) {
-		for _, place := range keyPlaces(a.APIKey) {
+		for _, place := range keyLocations(a.APIKey) {
 			if place.Header != "authorization" && !readsTokenFrom(a.JWT, place) {
-				all = append(all, g.ways.only(not(presentIn(place, false, anyText)), byJWT, byBasic))
+				all = append(all, g.auth.onlyFor(not(hasValueAt(place, false, anyValueExpr)), authJWT, authBasic))
 			}
 		}
 	}
 	if len(all) > 0 {
-		g.demand("authentication", all...)
+		g.requireAll("authentication", all...)
 	}
 }
 

@@ -7,29 +7,29 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxSkipped is the number of unusable credentials of a Secret that a status names.
-const maxSkipped = 10
+// maxSkippedListed is the maximum number of a Secret's unusable credentials that a status lists.
+const maxSkippedListed = 10
 
-// skip notes the credentials of a Secret that cannot be used, given the results of reading it. It returns an error if
-// nobody may enter.
-func (g *Guard) skip(field, secret string, skipped []error, failed error) error {
+// warnOfSkipped adds warnings for the unusable credentials of a Secret. skipped and failed are the results of parsing
+// the Secret. It returns an error if the policy must deny all requests.
+func (g *Guard) warnOfSkipped(field, secret string, skipped []error, failed error) error {
 	if len(skipped) > 0 && !g.Allows(format.SkippedCredentials) {
 		failed = skipped[0]
 	}
 	if failed != nil {
-		return badData("Secret %s: %v", secret, failed)
+		return invalidData("Secret %s: %v", secret, failed)
 	}
 	note := func(message string) {
-		g.Skipped = append(g.Skipped, record.Problem{Condition: "PartiallyInvalid", Reason: ReasonInvalidData, Rule: -1,
+		g.Warnings = append(g.Warnings, record.Problem{Condition: "PartiallyInvalid", Reason: ReasonInvalidData, Rule: -1,
 			Message: message})
 	}
 	if len(skipped) > 0 {
 		note(fmt.Sprintf("%s: Secret %s has entries that admit nobody, while the others work", field, secret))
 	}
-	for _, err := range skipped[:min(len(skipped), maxSkipped)] {
+	for _, err := range skipped[:min(len(skipped), maxSkippedListed)] {
 		note(err.Error())
 	}
-	if more := len(skipped) - maxSkipped; more > 0 {
+	if more := len(skipped) - maxSkippedListed; more > 0 {
 		note(fmt.Sprintf("and %d more", more))
 	}
 	return nil

@@ -10,14 +10,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// limitSilence ends requests that are silent in both directions. See envoy.Inherit for rules with timeouts.
-func limitSilence(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+// streamIdleTimeout ends requests that send no data in either direction for too long. See envoy.Inherit for rules that
+// have their own timeouts.
+func streamIdleTimeout(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	if spec.StreamIdleTimeout == nil {
 		return nil, nil
 	}
 	text := string(*spec.StreamIdleTimeout)
 	idle, err := time.ParseDuration(text)
-	if err != nil || idle < 0 || idle.Hours() > 400000 { // the pattern of the schema allows no more
+	if err != nil || idle < 0 || idle.Hours() > 400000 { // The schema's pattern allows no larger value.
 		return nil, fmt.Errorf("%q is not a valid duration: write it like 1h or 30s, or 0s for none", text)
 	}
 	return &Effect{Value: text, Action: &routev3.RouteAction{IdleTimeout: durationpb.New(idle)}}, nil

@@ -9,42 +9,44 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// trafficFields are the fields of a TrafficPolicy that concern requests and responses. Each function returns nil
-// unless its field is set.
+// trafficFields lists the TrafficPolicy fields that apply to requests and responses. Each function returns nil if its
+// field is unset.
 var trafficFields = []struct {
-	name string
-	read func(*v1alpha1.TrafficPolicySpec, Objects) (*Effect, error)
+	name    string
+	compile func(*v1alpha1.TrafficPolicySpec, Objects) (*Effect, error)
 }{
 	{"maxRequestBody", limitBody},
 	{"compression", compress},
-	{"errorPages", replaceErrors},
+	{"errorPages", compileErrorPages},
 	{"grpcWeb", translateGRPCWeb},
-	{"streamIdleTimeout", limitSilence},
+	{"streamIdleTimeout", streamIdleTimeout},
 	{"upgrades", allowUpgrades},
 }
 
-// Effect is what one field of a TrafficPolicy does.
+// Effect is the compiled form of one TrafficPolicy field.
 type Effect struct {
 	Field, Value string // human-readable
-	Filter       string // the HTTP filter that Config is for, "" = none
+	Filter       string // the HTTP filter that Config is for, if any
 	Config       *anypb.Any
-	Action       *routev3.RouteAction // fields for routes that forward, nil = none
-	Off          bool                 // the field only undoes what a less specific policy says
-	Bulky        bool                 // Config holds users' content, of which a route has room for only so much
+	Action       *routev3.RouteAction // fields to set on routes that forward to a backend, or nil
+	Off          bool                 // the field only cancels the setting of a less specific policy
+	HasContent   bool                 // Config holds user content, which counts towards a route's size budget
 }
 
-// valueOff is the text of an effect that is Off. Below format.SettingStates, it is a part of the format.
+// valueOff is the Value of an effect with Off set. Below format.SettingStates, readers of stored records depend on this
+// exact text.
 const valueOff = "off"
 
-func switchedOff(slot string) (*Effect, error) {
+func offEffect(slot string) (*Effect, error) {
 	config, err := envoy.InSlot()
 	return &Effect{Value: valueOff, Off: true, Filter: slot, Config: config}, err
 }
 
-// Traffic returns the effects of a TrafficPolicy. A field with a problem has none, and does not affect the others.
-func Traffic(spec *v1alpha1.TrafficPolicySpec, objects Objects) (out []Effect, problems []record.Problem) {
+// CompileTraffic returns the effects of a TrafficPolicy. An invalid field has no effect, and the other fields still
+// apply.
+func CompileTraffic(spec *v1alpha1.TrafficPolicySpec, objects Objects) (out []Effect, problems []record.Problem) {
 	for _, f := range trafficFields {
-		switch e, err := f.read(spec, objects); {
+		switch e, err := f.compile(spec, objects); {
 		case err != nil:
 			problems = append(problems, problemOf(f.name, err))
 		case e != nil:

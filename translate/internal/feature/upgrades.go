@@ -13,19 +13,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// allowUpgrades lets requests switch to other protocols than WebSocket. They pass the same filters as all others.
+// allowUpgrades allows HTTP upgrades to protocols other than WebSocket. Upgrade requests pass through the same filters
+// as other requests.
 func allowUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	if spec.Upgrades == nil {
 		return nil, nil
 	}
-	allowed := plainStrings(*spec.Upgrades)
+	allowed := toStrings(*spec.Upgrades)
 	for _, protocol := range allowed {
 		if !slices.Contains(envoy.Upgrades, protocol) {
 			return nil, fmt.Errorf("%q is not supported: use %s", protocol, strings.Join(envoy.Upgrades, ", "))
 		}
 	}
 	action := &routev3.RouteAction{}
-	for _, protocol := range envoy.Upgrades { // all of them, because an empty list would inherit
+	// List every protocol, because a route with an empty list inherits its upgrades.
+	for _, protocol := range envoy.Upgrades {
 		action.UpgradeConfigs = append(action.UpgradeConfigs, &routev3.RouteAction_UpgradeConfig{
 			UpgradeType: protocol, Enabled: wrapperspb.Bool(slices.Contains(allowed, protocol))})
 	}

@@ -1,7 +1,8 @@
-// Package filterkind has the table of the filters that a rule of a route can have.
+// Package filterkind describes each kind of filter that a route rule can have, in one table.
 //
-// The compiler, assembly and explanations ask the table what a filter does, so that none of them takes a new filter for
-// harmless. No answer has a default. A filter without a row restricts access, and is allowed nowhere.
+// The compiler, assembly and explanations all look filters up in this table, so that none of them wrongly assumes that
+// a new filter is harmless. No column has a default. A filter without a row is assumed to restrict access, and is not
+// allowed anywhere.
 package filterkind
 
 import (
@@ -19,27 +20,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Kind is a row of the table. The zero value stands for an unknown filter.
+// Kind describes one kind of filter. The zero value stands for an unknown filter.
 type Kind struct {
-	Name   string // the filter's type, the kind of the policy, or the member of a RouteFilter
+	Name   string // the filter type, the policy kind, or the name of the RouteFilter field
 	Source Source
 	Access Access
-	// Slot is the HTTP filter of the connection manager that does the work, or RouteSlot.
+	// Slot names the connection manager's HTTP filter that implements this kind, or is RouteSlot.
 	Slot   string
 	Routes Routes
 	Places Places
 
-	// Runs is the type of the Envoy filter by which a route slot of this kind is recognized. It is set for RouteSlot.
+	// Runs is the type of Envoy filter that identifies this kind in a route slot. It is set only if Slot is RouteSlot.
 	Runs proto.Message
-	// Headers is set for RouteSlot, because only those filters run among the checks of a request. The record of a
-	// policy names its own headers, and the changes of a RequestHeaderModifier follow all checks.
+	// Headers is set only if Slot is RouteSlot, because only such filters run among a request's access checks. A policy
+	// lists its headers in its own record, and a RequestHeaderModifier runs after all checks.
 	Headers *Headers
-	// IsSet and Compile are set for a member of a RouteFilter. Compile also returns the filter's text for people.
+	// IsSet and Compile are set only if Source is RouteFilter. Compile also returns a human-readable description.
 	IsSet   func(*v1alpha1.RouteFilterSpec) bool
 	Compile func(feature.Extension) (feature.Filter, string, error)
 }
 
-// Source says where the settings of a filter are.
+// Source says which object holds the settings of a filter.
 type Source uint8
 
 // The sources.
@@ -56,25 +57,25 @@ type Access uint8
 const (
 	Harmless Access = iota + 1
 	Restricts
-	Responds // It restricts by answering every request with a fixed response.
+	Responds // restricts by answering every request with a fixed response
 )
 
-// The values of Kind.Slot that are not the name of a filter in package envoy.
+// The values of Kind.Slot that do not name an HTTP filter in package envoy.
 const (
-	RouteSlot   = "route slot"   // each filter of the kind takes one of envoy.RouteSlots
-	policySlots = "policy slots" // the policy says how many route slots it takes: see record.Guard
-	router      = "router"       // the filter only sets fields of the Envoy route
+	RouteSlot   = "route slot"   // each filter of this kind occupies one of envoy.RouteSlots
+	policySlots = "policy slots" // the policy determines the number of route slots: see record.Guard
+	routerSlot  = "router"       // the filter only sets fields of the Envoy route
 )
 
-// Headers says which request headers a filter reads and sets among the checks of a request.
+// Headers describes which request headers a filter reads and sets while it runs among a request's access checks.
 type Headers struct {
-	// Sets returns the headers that the filter sets. It reads the spec, so that it answers for an invalid filter too.
+	// Sets returns the headers that the filter sets. It reads the spec, so it also works for an invalid filter.
 	Sets func(Spec) []string
 	// InSlot returns the headers that the compiled filter reads and sets.
 	InSlot func(*anypb.Any) headerplan.Check
 }
 
-// Routes is a set of kinds of routes.
+// Routes is a set of route kinds.
 type Routes uint8
 
 // The kinds of routes that have filters.
@@ -83,43 +84,43 @@ const (
 	GRPCRoute
 )
 
-// Places is a set of places in a route.
+// Places is a set of positions in a route at which a filter can appear.
 type Places uint8
 
-// The places that have filters.
+// The positions that can have filters.
 const (
 	Rule Places = 1 << iota
 	BackendRef
 )
 
-// Spec is a filter of a route.
+// Spec is one filter as written in a route.
 type Spec struct {
 	*gatewayv1.HTTPRouteFilter
-	RouteFilter *v1alpha1.RouteFilterSpec // of the object that the filter names, nil = there is none
+	RouteFilter *v1alpha1.RouteFilterSpec // spec of the referenced RouteFilter, or nil if there is none
 }
 
-// Names reports whether a filter is an ExtensionRef to an object of a kind in the group fleetgate.io.
-func Names(f *gatewayv1.HTTPRouteFilter, kind string) bool {
+// RefersToKind reports whether a filter is an ExtensionRef to an object of the given kind in the group fleetgate.io.
+func RefersToKind(f *gatewayv1.HTTPRouteFilter, kind string) bool {
 	ref := f.ExtensionRef
 	return f.Type == gatewayv1.HTTPRouteFilterExtensionRef && ref != nil && ref.Group == v1alpha1.Group &&
 		string(ref.Kind) == kind
 }
 
-// Kind returns the row of a filter.
+// Kind returns the table row for the filter.
 func (s Spec) Kind() Kind {
 	return find(func(k Kind) bool {
 		switch k.Source {
 		case RouteFilter:
 			return s.RouteFilter != nil && k.IsSet(s.RouteFilter)
 		case Policy:
-			return Names(s.HTTPRouteFilter, k.Name)
+			return RefersToKind(s.HTTPRouteFilter, k.Name)
 		default:
 			return string(s.Type) == k.Name
 		}
 	})
 }
 
-// Sets returns the request headers that a filter sets among the checks of a request.
+// Sets returns the request headers that the filter sets while it runs among a request's access checks.
 func (s Spec) Sets() []string {
 	if headers := s.Kind().Headers; headers != nil {
 		return headers.Sets(s)
@@ -127,8 +128,8 @@ func (s Spec) Sets() []string {
 	return nil
 }
 
-// Member returns the row of a member of a RouteFilter. Records have its name as the field of a setting.
-func Member(name string) Kind {
+// MemberKind returns the table row for a field of a RouteFilter's spec. Records store that name in Setting.Field.
+func MemberKind(name string) Kind {
 	return find(func(k Kind) bool { return k.Source == RouteFilter && k.Name == name })
 }
 
@@ -142,11 +143,11 @@ func find(matches func(Kind) bool) Kind {
 // Known reports whether the table has the kind.
 func (k Kind) Known() bool { return k.Name != "" }
 
-// MayRestrict reports whether a filter of the kind may refuse requests, which an unknown filter may.
+// MayRestrict reports whether a filter of this kind may deny requests. It is true for an unknown filter.
 func (k Kind) MayRestrict() bool { return k.Access != Harmless }
 
-// Allowed returns an error unless a kind of route may have the filter in a place.
-func (k Kind) Allowed(route Routes, place Places) error {
+// CheckAllowed returns an error unless the filter is allowed in the given kind of route and at the given position.
+func (k Kind) CheckAllowed(route Routes, place Places) error {
 	switch {
 	case k.Routes&route == 0:
 		return errors.New("this kind of route does not support it: remove it")

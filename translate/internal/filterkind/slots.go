@@ -12,23 +12,25 @@ import (
 
 // This file finds the filters of a rule in its compiled Envoy routes.
 
-// InSlot returns the kind of the filter that a slot runs.
-func InSlot(slot *anypb.Any) Kind {
+// KindInSlot returns the kind of the filter that a filter slot runs.
+func KindInSlot(slot *anypb.Any) Kind {
 	return find(func(k Kind) bool {
 		return k.Runs != nil && headerplan.Unpack(slot, k.Runs.ProtoReflect().New().Interface())
 	})
 }
 
-// CheckIn returns what the filter in a slot does with headers. An unknown filter vouches for no header.
-func CheckIn(slot *anypb.Any) headerplan.Check {
-	if k := InSlot(slot); k.Known() {
+// CheckInSlot returns the headers that the filter in a slot reads and sets. An unknown filter is assumed to leave the
+// client's headers in place.
+func CheckInSlot(slot *anypb.Any) headerplan.Check {
+	if k := KindInSlot(slot); k.Known() {
 		return k.Headers.InSlot(slot)
 	}
-	return headerplan.Check{Name: "an unknown filter", Optional: true}
+	return headerplan.Check{Name: "an unknown filter", KeepsClientValue: true}
 }
 
-// RouteSlots returns the route slots that hold the filters of a rule, in their order, from the per-filter configuration
-// of one of its Envoy routes. The slots before and after them belong to AccessPolicies.
+// RouteSlots returns, in order, the route slots that hold a rule's own filters. perFilter is the per-filter
+// configuration of one of the rule's Envoy routes. The slots before and after the returned ones belong to
+// AccessPolicies.
 func RouteSlots[T any](r *record.Route, rule int, perFilter map[string]T) (out []T) {
 	before, after := r.StepsOf(rule)
 	for i := before; ; i++ {
@@ -42,7 +44,7 @@ func RouteSlots[T any](r *record.Route, rule int, perFilter map[string]T) (out [
 // FixedSlots returns the HTTP filters, other than route slots, that the filters of a rule configure.
 func FixedSlots() (out []string) {
 	for _, k := range table {
-		if k.Slot != RouteSlot && k.Slot != policySlots && k.Slot != router && !slices.Contains(out, k.Slot) {
+		if k.Slot != RouteSlot && k.Slot != policySlots && k.Slot != routerSlot && !slices.Contains(out, k.Slot) {
 			out = append(out, k.Slot)
 		}
 	}

@@ -9,33 +9,33 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 )
 
-// table has a row for each kind of filter. ExtensionRef has none, because the object that it names decides.
+// table has a row for each kind of filter. ExtensionRef has no row, because its kind depends on the referenced object.
 var table = []Kind{
-	{Name: "RequestHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: router,
+	{Name: "RequestHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: routerSlot,
 		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
 	{Name: "ResponseHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: envoy.HeadersFilter,
 		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
 	{Name: "RequestRedirect", Source: GatewayAPI, Access: Harmless, Slot: envoy.LocationFilter,
 		Routes: HTTPRoute, Places: Rule | BackendRef},
-	{Name: "URLRewrite", Source: GatewayAPI, Access: Harmless, Slot: router,
+	{Name: "URLRewrite", Source: GatewayAPI, Access: Harmless, Slot: routerSlot,
 		Routes: HTTPRoute, Places: Rule | BackendRef},
-	{Name: "RequestMirror", Source: GatewayAPI, Access: Harmless, Slot: router,
+	{Name: "RequestMirror", Source: GatewayAPI, Access: Harmless, Slot: routerSlot,
 		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
 	{Name: "CORS", Source: GatewayAPI, Access: Harmless, Slot: envoy.CORSFilter,
 		Routes: HTTPRoute, Places: Rule | BackendRef},
 	{Name: "ExternalAuth", Source: GatewayAPI, Access: Restricts, Slot: RouteSlot, Runs: &authzv3.ExtAuthz{},
-		Headers: &Headers{Sets: copiedFromServer, InSlot: headerplan.OfAuthorization},
+		Headers: &Headers{Sets: externalAuthHeaders, InSlot: headerplan.ExternalAuthCheck},
 		Routes:  HTTPRoute, Places: Rule | BackendRef},
 
 	{Name: "AccessPolicy", Source: Policy, Access: Restricts, Slot: policySlots,
 		Routes: HTTPRoute | GRPCRoute, Places: Rule},
 
-	// A RouteFilter has one member. If it has several anyway, the first row wins, so restrictions go first.
-	{Name: "directResponse", Source: RouteFilter, Access: Responds, Slot: router,
+	// A RouteFilter should set only one field. If it sets several, the first row wins, so restricting filters go first.
+	{Name: "directResponse", Source: RouteFilter, Access: Responds, Slot: routerSlot,
 		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.DirectResponse != nil },
 		Compile: feature.Extension.DirectResponse},
-	{Name: "regexRewrite", Source: RouteFilter, Access: Harmless, Slot: router,
+	{Name: "regexRewrite", Source: RouteFilter, Access: Harmless, Slot: routerSlot,
 		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.RegexRewrite != nil },
 		Compile: feature.Extension.RegexRewrite},
@@ -45,8 +45,8 @@ var table = []Kind{
 		Compile: feature.Extension.CORS},
 }
 
-// copiedFromServer returns the headers that an ExternalAuth filter copies from the response of its server.
-func copiedFromServer(s Spec) []string {
+// externalAuthHeaders returns the headers that an ExternalAuth filter copies from the authorization server's response.
+func externalAuthHeaders(s Spec) []string {
 	if auth := s.ExternalAuth; auth != nil && auth.HTTPAuthConfig != nil {
 		return auth.HTTPAuthConfig.AllowedResponseHeaders
 	}

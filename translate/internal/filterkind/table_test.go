@@ -68,7 +68,7 @@ func TestTableAgreesWithRouteTypes(t *testing.T) {
 		for _, place := range []Places{Rule, BackendRef} {
 			var got []string
 			for _, k := range table {
-				if k.Source == GatewayAPI && k.Allowed(route, place) == nil {
+				if k.Source == GatewayAPI && k.CheckAllowed(route, place) == nil {
 					got = append(got, k.Name)
 				}
 			}
@@ -110,13 +110,13 @@ func TestUnknownFiltersFailClosed(t *testing.T) {
 		"another kind of object": Spec{HTTPRouteFilter: extensionRef("Other")}.Kind(),
 		"a missing RouteFilter":  Spec{HTTPRouteFilter: own}.Kind(),
 		"a new member":           Spec{own, &v1alpha1.RouteFilterSpec{}}.Kind(),
-		"a new filter in a slot": InSlot(slot),
+		"a new filter in a slot": KindInSlot(slot),
 	} {
-		if k.Known() || !k.MayRestrict() || k.Allowed(HTTPRoute, Rule) == nil {
+		if k.Known() || !k.MayRestrict() || k.CheckAllowed(HTTPRoute, Rule) == nil {
 			t.Errorf("%s has the row %+v", name, k)
 		}
 	}
-	if c := CheckIn(slot); c.Opaque || c.Sets != nil {
+	if c := CheckInSlot(slot); c.SetsAnyHeader || c.Sets != nil {
 		t.Errorf("an unknown filter vouches for headers: %+v", c)
 	}
 }

@@ -1,31 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package frozen holds the texts of the translator that must keep their bytes. Any other message may be reworded, but
-// these texts enter a hash or an order, or a released program reads them.
+// Package frozen holds the translator's strings that must never change, not even by one byte. Any other message may be
+// reworded, but these strings are hashed, determine a sort order, or are parsed by a released program.
 package frozen
 
-// SeeResolvedRefs ends the message of a condition that has record.CodeUnresolvedRefs. The CLI and the console of v0.4.0
-// show the message of ResolvedRefs only if they find this ending.
+// SeeResolvedRefs is the suffix of the message of a condition with record.CodeUnresolvedRefs. The CLI and the console
+// of v0.4.0 show the message of ResolvedRefs only if they find this suffix.
 const SeeResolvedRefs = "; see ResolvedRefs"
 
-// StrayAccess is the format of what a policy for a missing section adds to the Access hash of its target. It takes the
-// name of the policy, and the kind, the name and the section of the target. Nobody sees this text, but releases have
-// hashed it. With another hash, the kept and rolled-back versions of the target would no longer be served.
-const StrayAccess = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, which does not exist: " +
+// MissingSection is the format of the text that a policy adds to its target's Access hash when it names a section that
+// does not exist. The arguments are the policy's name, and the target's kind, name and section. Users never see this
+// text, but released versions have hashed it. If the hash changed, the retained and rolled-back versions of the target
+// would no longer be served.
+const MissingSection = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, which does not exist: " +
 	"correct its sectionName, or delete it"
 
-// These words describe the rules, the rate limits and the matches of an AccessPolicy. The ID of a global policy is a
-// hash that includes the descriptions, so other words would roll out every global policy again. The descriptions also
-// order limits with the same number of requests, and that order assigns their buckets in Envoy.
+// These strings describe the rules, rate limits and matches of an AccessPolicy. The ID of a global policy is a hash
+// that includes the descriptions, so rewording them would roll out every global policy again. The descriptions also
+// sort limits with the same number of requests, and that order assigns their buckets in Envoy.
 const (
-	AllRequests    = "all requests"
-	WithHeader     = "with header "
-	Containing     = " containing"
-	WithClaim      = "with claim "
-	FromAddresses  = "from"
-	LimitRate      = "%d per %s"
-	LimitBy        = " by "
-	LimitFor       = " for "
-	LimitOfProxy   = " on each proxy"
-	LimitOfProxies = " on all proxies together"
+	AllRequests     = "all requests"
+	WithHeader      = "with header "
+	Containing      = " containing"
+	WithClaim       = "with claim "
+	FromAddresses   = "from"
+	LimitRate       = "%d per %s"
+	LimitBy         = " by "
+	LimitFor        = " for "
+	LimitPerProxy   = " on each proxy"
+	LimitAllProxies = " on all proxies together"
 )

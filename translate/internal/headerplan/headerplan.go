@@ -1,8 +1,8 @@
-// Package headerplan decides in which order the checks of a request run, and which of a client's headers are removed
-// before them. Both follow from one list, which says what each check reads and sets.
+// Package headerplan decides in which order a request's access checks run, and which client headers are removed before
+// them. Both decisions follow from the headers that each check reads and sets.
 //
-// Checks have owners: the Gateway, a ListenerSet, and a route. All checks of one owner run before those of the next,
-// and an owner's removals stand between the two. So no check sees what a later owner has changed.
+// Each check has an owner: the Gateway, a ListenerSet or a route. All checks of one owner run before the checks of the
+// next owner, whose header removals run in between. So no check sees the changes of a later owner.
 package headerplan
 
 import (
@@ -11,30 +11,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The fields of a HeaderRead whose header is input for the check that reads it, and no statement about the client.
+// The values of HeaderRead.Field for which the check verifies the header as input, instead of trusting it as a
+// statement about the client.
 const (
-	FieldToken  = "authentication.jwt.from"
-	FieldAPIKey = "authentication.apiKey.from"
-	FieldServer = "allowedHeaders"
+	FieldToken        = "authentication.jwt.from"
+	FieldAPIKey       = "authentication.apiKey.from"
+	FieldExternalAuth = "allowedHeaders"
 )
 
-// Check is an AccessPolicy or an ExternalAuth filter.
+// Check describes how an AccessPolicy or an ExternalAuth filter uses request headers.
 type Check struct {
-	Name   string        // for messages
-	Policy record.Object // zero = it is a filter, or that does not matter
+	Name   string        // used in messages
+	Policy record.Object // zero for a filter, or if the caller does not need it
 	record.GuardHeaders
-	// Optional means that a client's own value stays if the check has none to set.
-	Optional bool
-	// Reports means that the check changes no answer.
-	Reports bool
-	// Skippable means that some requests enter without the login that removes a header.
+	// KeepsClientValue means that a header keeps the client's value if the check has no value to set.
+	KeepsClientValue bool
+	// ReportOnly means that the check is in Report mode, and never changes the response.
+	ReportOnly bool
+	// Skippable means that some requests skip the authentication method that removes a header.
 	Skippable bool
-	// Opaque means that the check may set any header.
-	Opaque bool
+	// SetsAnyHeader means that the check may set any header, not only the headers in Sets.
+	SetsAnyHeader bool
 }
 
-// OfPolicy returns the check of an AccessPolicy. headers may be nil.
-func OfPolicy(name string, headers *record.GuardHeaders) Check {
+// PolicyCheck returns the Check for an AccessPolicy. headers may be nil.
+func PolicyCheck(name string, headers *record.GuardHeaders) Check {
 	out := Check{Name: "AccessPolicy " + name}
 	if headers != nil {
 		out.GuardHeaders = *headers
@@ -42,24 +43,26 @@ func OfPolicy(name string, headers *record.GuardHeaders) Check {
 	return out
 }
 
-// HoldsCredentials reports whether backends verify a header themselves. Its name is in lower case.
+// HoldsCredentials reports whether a header carries credentials, which backends verify themselves. The name must be in
+// lower case.
 func HoldsCredentials(header string) bool { return header == "authorization" || header == "cookie" }
 
-// Identities returns the headers that a check sets, and that backends take on trust.
-func (c Check) Identities() []string {
+// IdentityHeaders returns the headers that the check sets and that backends trust without verification.
+func (c Check) IdentityHeaders() []string {
 	return slices.DeleteFunc(slices.Clone(c.Sets), HoldsCredentials)
 }
 
-// Trusts reports whether a check takes a header that it reads for a statement about the client.
+// Trusts reports whether the check trusts a header that it reads as a statement about the client.
 func (c Check) Trusts(r record.HeaderRead) bool {
-	if r.Field == FieldServer {
+	if r.Field == FieldExternalAuth {
 		return !slices.Contains(c.Sets, r.Header)
 	}
 	return r.Field != FieldToken && r.Field != FieldAPIKey
 }
 
-// reads reports whether a check reads a header on trust, and whether it does so as input.
-func (c Check) reads(header string) (trusting, input bool) {
+// readsHeader reports whether the check reads a header and trusts it, and whether it reads the header as input to
+// verify.
+func (c Check) readsHeader(header string) (trusting, input bool) {
 	for _, r := range c.Reads {
 		if r.Header == header {
 			trusting, input = trusting || c.Trusts(r), input || !c.Trusts(r)
@@ -68,8 +71,8 @@ func (c Check) reads(header string) (trusting, input bool) {
 	return trusting, input
 }
 
-// Order returns the policies of one owner so that each comes after those that set a header on which it relies. Apart
-// from that, and in a cycle, they keep their order.
+// Order sorts the policies of one owner so that each policy comes after the policies that set a header it trusts.
+// Independent policies, and policies in a cycle, keep their order.
 func Order[T any](policies []T, check func(T) Check) []T {
 	if len(policies) < 2 {
 		return policies
@@ -87,12 +90,12 @@ func Order[T any](policies []T, check func(T) Check) []T {
 	return out
 }
 
-// firstReady returns the first check that relies on no header of another one, or 0 if there is none.
+// firstReady returns the index of the first check that trusts no header set by another check, or 0 if there is none.
 func firstReady(checks []Check) int {
 	for i, c := range checks {
 		setsForIt := func(other Check) bool {
-			return slices.ContainsFunc(other.Identities(), func(h string) bool {
-				trusting, _ := c.reads(h)
+			return slices.ContainsFunc(other.IdentityHeaders(), func(h string) bool {
+				trusting, _ := c.readsHeader(h)
 				return trusting
 			})
 		}
@@ -103,23 +106,24 @@ func firstReady(checks []Check) int {
 	return 0
 }
 
-// Forged returns the headers to remove before the checks of one owner, sorted. claimed are the identities that any
-// check of the owner sets, also for other requests. A header is spared if the first check that concerns it replaces the
-// client's value anyway, or needs that value as its input.
-func Forged(claimed []string, checks []Check) []string {
+// HeadersToRemove returns the sorted headers to remove before the checks of one owner, because a client could forge
+// them. claimed lists the identity headers that any of the owner's checks sets, including checks for other requests. A
+// header is kept if the first check that uses it overwrites the client's value anyway, or needs that value as input.
+func HeadersToRemove(claimed []string, checks []Check) []string {
 	out := slices.DeleteFunc(slices.Clone(claimed), func(h string) bool {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return slices.Contains(c.Sets, h) }) {
 			return false
 		}
-		reported := false // A reporting check must not see a forged value, nor take another check's input away.
+		// A check in Report mode must not see a forged value, nor cause another check's input to be removed.
+		reported := false
 		for _, c := range checks {
-			switch trusting, input := c.reads(h); {
-			case c.Reports:
+			switch trusting, input := c.readsHeader(h); {
+			case c.ReportOnly:
 				reported = reported || trusting
 			case trusting || input:
 				return !trusting
 			case slices.Contains(c.Sets, h):
-				return !c.Optional && !reported
+				return !c.KeepsClientValue && !reported
 			}
 		}
 		return false
@@ -128,8 +132,9 @@ func Forged(claimed []string, checks []Check) []string {
 	return slices.Compact(out)
 }
 
-// Spare returns forged without the headers that the checks of earlier owners have set. These come from no client.
-func Spare(forged []string, earlier []Check) []string {
+// ExceptSetBy returns forged without the headers that the checks of earlier owners set. The values of those headers do
+// not come from the client.
+func ExceptSetBy(forged []string, earlier []Check) []string {
 	return slices.DeleteFunc(slices.Clone(forged), func(h string) bool {
 		return slices.ContainsFunc(earlier, func(c Check) bool { return slices.Contains(c.Sets, h) })
 	})

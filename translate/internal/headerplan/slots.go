@@ -17,12 +17,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file reads checks from the configuration of Envoy's slots, and writes removals into it.
+// This file reads checks from the configuration of Envoy's filter slots, and adds header removals to it.
 
-// removalName names the filter that RemoveFirst adds.
-const removalName = "forged"
+// removalFilter is the name of the filter that PrependRemoval adds.
+const removalFilter = "forged"
 
-// filtersOf returns the filters that a slot runs for requests without a case of their own.
+// filtersOf returns the filters that a slot runs by default, for requests that match none of its conditions.
 func filtersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 	var config compositev3.CompositePerRoute
 	var action compositev3.ExecuteFilterAction
@@ -33,27 +33,27 @@ func filtersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 	return action.GetFilterChain().GetTypedConfig()
 }
 
-// Unpack reads the first filter of a slot that has the type of into, and reports whether there is one.
+// Unpack unmarshals the slot's first filter of the same type as into, and reports whether there is such a filter.
 func Unpack(slot *anypb.Any, into proto.Message) bool {
 	return slices.ContainsFunc(filtersOf(slot),
 		func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
 }
 
-// OfAuthorization returns the check of a result of envoy.Authorize.
-func OfAuthorization(slot *anypb.Any) Check {
-	out := Check{Name: "an ExternalAuth filter", Optional: true}
+// ExternalAuthCheck returns the Check for a slot configuration that envoy.Authorize has built.
+func ExternalAuthCheck(slot *anypb.Any) Check {
+	out := Check{Name: "an ExternalAuth filter", KeepsClientValue: true}
 	for _, f := range filtersOf(slot) {
 		var ask authzv3.ExtAuthz
 		if f.TypedConfig.UnmarshalTo(&ask) != nil {
 			continue
 		}
 		for _, p := range ask.GetAllowedHeaders().GetPatterns() {
-			out.Reads = append(out.Reads, record.HeaderRead{Field: FieldServer, Header: p.GetExact()})
+			out.Reads = append(out.Reads, record.HeaderRead{Field: FieldExternalAuth, Header: p.GetExact()})
 		}
-		out.Opaque = ask.GetGrpcService() != nil
+		out.SetsAnyHeader = ask.GetGrpcService() != nil
 		for _, p := range ask.GetHttpService().GetAuthorizationResponse().GetAllowedUpstreamHeaders().GetPatterns() {
 			if p.GetExact() == "" {
-				out.Opaque = true
+				out.SetsAnyHeader = true
 			} else {
 				out.Sets = append(out.Sets, p.GetExact())
 			}
@@ -62,17 +62,17 @@ func OfAuthorization(slot *anypb.Any) Check {
 	return out
 }
 
-// Identify returns a text that differs for slots with other checks, but not with other removals before them.
-func Identify(slot *anypb.Any) (out string) {
+// Fingerprint returns a string that identifies the checks in a slot. It ignores removals that PrependRemoval has added.
+func Fingerprint(slot *anypb.Any) (out string) {
 	for _, f := range filtersOf(slot) {
-		if f.Name != removalName {
+		if f.Name != removalFilter {
 			out += string(f.TypedConfig.GetValue())
 		}
 	}
 	return out
 }
 
-func removedBy(all *headermutationv3.Mutations) (out []string) {
+func removedHeaders(all *headermutationv3.Mutations) (out []string) {
 	for _, m := range all.GetRequestMutations() {
 		if m.GetRemove() != "" {
 			out = append(out, m.GetRemove())
@@ -81,31 +81,32 @@ func removedBy(all *headermutationv3.Mutations) (out []string) {
 	return out
 }
 
-// RemovedInSlot returns the headers that a result of envoy.RemoveInSlot or RemoveFirst begins by removing.
+// RemovedInSlot returns the headers that a slot removes first, if envoy.RemoveInSlot or PrependRemoval has built it.
 func RemovedInSlot(slot *anypb.Any) []string {
 	var removal headermutationv3.HeaderMutation
-	if all := filtersOf(slot); len(all) == 0 || len(all) > 1 && all[0].Name != removalName ||
+	if all := filtersOf(slot); len(all) == 0 || len(all) > 1 && all[0].Name != removalFilter ||
 		all[0].TypedConfig.UnmarshalTo(&removal) != nil {
 		return nil
 	}
-	return removedBy(removal.Mutations)
+	return removedHeaders(removal.Mutations)
 }
 
-// RemovedInRoute returns the headers that a route removes before its checks, also after Postpone.
+// RemovedInRoute returns the headers that a route removes before its checks. It also works after PostponeRemovals.
 func RemovedInRoute(r *routev3.Route) []string {
 	var config headermutationv3.HeaderMutationPerRoute
-	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) == nil && removedBy(config.Mutations) != nil {
-		return removedBy(config.Mutations)
+	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) == nil &&
+		removedHeaders(config.Mutations) != nil {
+		return removedHeaders(config.Mutations)
 	}
 	slot := r.TypedPerFilterConfig[removalSlot(r)]
-	if all := filtersOf(slot); len(all) == 0 || all[0].Name != removalName {
+	if all := filtersOf(slot); len(all) == 0 || all[0].Name != removalFilter {
 		return nil
 	}
 	return RemovedInSlot(slot)
 }
 
-// removalSlot returns the slot for the removals of a route. Without checks it is the last, because a route counts as
-// restricted if it has the first.
+// removalSlot returns the filter slot for a route's header removals. A route without checks uses the last slot, because
+// a route that configures the first slot counts as restricted.
 func removalSlot(r *routev3.Route) string {
 	if r.TypedPerFilterConfig[envoy.RouteSlot(0)] == nil {
 		return envoy.RouteSlot(envoy.RouteSlots)
@@ -113,15 +114,17 @@ func removalSlot(r *routev3.Route) string {
 	return envoy.RouteSlot(0)
 }
 
-// Postpone moves the removals of a route behind the checks of its listener, and spares what these set. A compiled route
-// has them in envoy.HeadersFilter, which is cheaper, but runs among the slots of the listener.
-func Postpone(r *routev3.Route, listener []Check) error {
+// PostponeRemovals moves a route's header removals after the checks of its listener, and keeps the headers that those
+// checks set. A compiled route has its removals in envoy.HeadersFilter, which is cheaper but runs among the listener's
+// slots.
+func PostponeRemovals(r *routev3.Route, listener []Check) error {
 	var config headermutationv3.HeaderMutationPerRoute
-	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) != nil || removedBy(config.Mutations) == nil {
+	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) != nil ||
+		removedHeaders(config.Mutations) == nil {
 		return nil
 	}
 	name := removalSlot(r)
-	slot, err := RemoveFirst(r.TypedPerFilterConfig[name], Spare(removedBy(config.Mutations), listener))
+	slot, err := PrependRemoval(r.TypedPerFilterConfig[name], ExceptSetBy(removedHeaders(config.Mutations), listener))
 	if err != nil {
 		return err
 	}
@@ -137,9 +140,9 @@ func Postpone(r *routev3.Route, listener []Check) error {
 	return nil
 }
 
-// RemoveFirst returns the configuration of a slot, which may be nil, so that it begins by removing request headers. The
-// removal thus takes no slot of its own.
-func RemoveFirst(slot *anypb.Any, names []string) (*anypb.Any, error) {
+// PrependRemoval returns a copy of a slot's configuration that first removes the named request headers, so that the
+// removal needs no slot of its own. slot may be nil.
+func PrependRemoval(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	if len(names) == 0 {
 		return slot, nil
 	}
@@ -156,7 +159,7 @@ func RemoveFirst(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	}
 	if config.Matcher.OnNoMatch == nil {
 		config.Matcher.OnNoMatch = &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-			Action: &xdscorev3.TypedExtensionConfig{Name: removalName}}}
+			Action: &xdscorev3.TypedExtensionConfig{Name: removalFilter}}}
 	}
 	actions := []*xdsmatcherv3.Matcher_OnMatch{config.Matcher.OnNoMatch}
 	for _, m := range config.Matcher.GetMatcherList().GetMatchers() {
@@ -164,9 +167,9 @@ func RemoveFirst(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	}
 	for _, a := range actions {
 		var run compositev3.ExecuteFilterAction
-		_ = a.GetAction().TypedConfig.UnmarshalTo(&run) // Any other action has no filters.
+		_ = a.GetAction().TypedConfig.UnmarshalTo(&run) // An action of another type has no filters.
 		filters := slices.Insert(run.GetFilterChain().GetTypedConfig(), 0,
-			&corev3.TypedExtensionConfig{Name: removalName, TypedConfig: first})
+			&corev3.TypedExtensionConfig{Name: removalFilter, TypedConfig: first})
 		run.FilterChain = &compositev3.FilterChainConfiguration{TypedConfig: filters}
 		if a.GetAction().TypedConfig, err = envoy.Any(&run); err != nil {
 			return nil, err

@@ -1,6 +1,6 @@
-// Package oneform says which requests have only one reading. A route or a policy judges a request by its method, host
-// and address, so a backend must not be able to take it for another request. Package envoy enforces these rules, and
-// package explain repeats them.
+// Package oneform defines which requests are unambiguous. Routes and policies select a request by its method, host and
+// client address, so a backend must not be able to interpret these values differently. Package envoy enforces the
+// rules, and package explain simulates them.
 package oneform
 
 import (
@@ -9,27 +9,29 @@ import (
 	"strings"
 )
 
-// Expressions of RE2 for a whole value.
+// RE2 expressions that must match a whole value.
 const (
-	// Method has no small letter. Many frameworks turn post into POST, which no match on the method has seen.
+	// Method matches a method without lower-case letters. Many frameworks treat post as POST, which would bypass a
+	// match on the method.
 	Method = `[!-@A-Z\[-\x60|~]+`
-	// Host is a name or an IP address, with an optional port. Envoy has removed one final dot. Backends read
-	// admin.example:1:2 and admin.example.. as admin.example, which is not the host whose routes Envoy has chosen.
+	// Host matches a name or an IP address, with an optional port. Envoy has already removed one trailing dot. Backends
+	// treat admin.example:1:2 and admin.example.. as admin.example, but Envoy would have used another host's routes.
 	Host = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
 )
 
-// WebSocket is the only upgrade that must begin with GET (RFC 6455, section 4.1). Others may also begin with POST.
-// Towards a backend that speaks HTTP/2, Envoy replaces the method of an upgrade with CONNECT.
+// WebSocket is the only upgrade protocol that requires GET (RFC 6455, section 4.1). Other upgrades may also use POST.
+// For a backend that speaks HTTP/2, Envoy replaces the method of an upgrade with CONNECT.
 const WebSocket = "websocket"
 
-// UnknownClient is the address of a client that trusted proxies have not named in a readable way. Envoy would take the
-// address of the last proxy instead, which is often the most trusted one. Whatever refuses addresses refuses it too.
+// UnknownClient is the client address of a request for which the trusted proxies have supplied no valid address. By
+// default Envoy would use the last proxy's address, which often has the most privileges. Every setting that denies
+// addresses also denies UnknownClient.
 var UnknownClient = netip.IPv4Unspecified()
 
 var isMethod, isHost = regexp.MustCompile(`^` + Method + `$`), regexp.MustCompile(`^` + Host + `$`)
 
-// WhyAmbiguous returns why a request is refused before any route or policy of a Gateway sees it, "" = it is not.
-// upgrade is the protocol that it offers, "" = none.
+// WhyAmbiguous returns the reason for which a Gateway rejects a request before any route or policy sees it, or "" if
+// the request is unambiguous. upgrade is the protocol in the Upgrade header, if any.
 func WhyAmbiguous(method, host, upgrade string) string {
 	switch {
 	case !isMethod.MatchString(method):

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package recordname reads the names of the records that several kinds of objects share.
+// Package recordname parses the names of records whose record kind covers several kinds of objects.
 package recordname
 
 import "strings"
 
-// Split returns the kind and the name of the object in the name of a route, policy or trust record. Packages outside
-// translate call translate.ObjectOf.
+// Split splits the name of a route, policy or trust record into the object's kind and name. Packages outside translate
+// call translate.ObjectOf instead.
 func Split(name string) (kind, object string) {
 	kind, object, _ = strings.Cut(name, "/")
 	return kind, object

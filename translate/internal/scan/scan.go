@@ -1,8 +1,9 @@
-// Package scan estimates what a regular expression can cost Envoy for one request.
+// Package scan estimates the worst-case cost of a regular expression in Envoy for one request.
 //
-// RE2 takes time in proportion to the input, but the factor differs by a thousand. If the automaton of an expression is
-// small, a byte takes one step. If not, as for .*a.{600}, a byte takes a slow step for each position of the expression
-// that may be active. The size of an expression does not tell which is the case, so this package builds the automaton.
+// RE2 takes time proportional to the input, but the constant factor varies a thousandfold. If the expression's
+// automaton is small, each byte takes one step. Otherwise, as for .*a.{600}, each byte takes one slow step for every
+// position in the expression that may be active. The size of an expression does not show which case applies, so this
+// package builds the automaton.
 package scan
 
 import (
@@ -14,47 +15,49 @@ import (
 )
 
 const (
-	// Whole is the cost of one scan: a step for each byte of the largest request head.
-	Whole = 96 << 10
-	// slowStep is the number of steps that RE2 takes for one byte and one position without an automaton.
-	slowStep = 8
-	// maxAutomaton is the size in bytes of the largest automaton that counts as small. RE2 keeps over twice as much.
-	maxAutomaton = 1 << 20
-	// maxEffort bounds the work of a Meter, to about 30 ms.
+	// FullScan is the cost of scanning the largest allowed request head once, at one step per byte.
+	FullScan = 96 << 10
+	// slowStepCost is the cost in steps of one byte at one position when RE2 runs without an automaton.
+	slowStepCost = 8
+	// maxAutomatonSize is the size in bytes up to which an automaton counts as small. RE2's cache holds more than twice
+	// as much.
+	maxAutomatonSize = 1 << 20
+	// maxEffort limits the total work of a Meter to about 30 ms.
 	maxEffort = 2_000_000
 )
 
-// A Meter measures the expressions of one object. Once its effort is spent, it assumes the worst. The zero value is
-// ready for use.
+// A Meter estimates the cost of one object's expressions. Once it has used up maxEffort, it assumes the worst case. The
+// zero value is ready for use.
 type Meter struct{ effort int }
 
-// Match returns the steps for matching a whole text, and a prefix in lower case that each text has which takes more
-// than a few.
-func (m *Meter) Match(expr string) (steps int, prefix string) {
+// MatchCost returns the worst-case number of steps to match a whole text. It also returns the expression's literal
+// prefix in lower case: a text without that prefix takes only a few steps.
+func (m *Meter) MatchCost(expr string) (steps int, prefix string) {
 	re, prog := compile(expr)
 	if prog == nil {
-		return Whole, ""
+		return FullScan, ""
 	}
 	prefix, _ = literalPrefix(re)
-	width, small := m.explore(prog)
+	width, small := m.buildAutomaton(prog)
 	if small {
-		return longest(re), prefix
+		return maxInputLength(re), prefix
 	}
 	width = max(width-utf8.RuneCountInString(prefix), 1) // The positions of the prefix are active only once.
-	return longest(re) * width * slowStep, prefix
+	return maxInputLength(re) * width * slowStepCost, prefix
 }
 
-// Rewrite returns the steps for finding the groups of an expression, which no automaton does.
-func (m *Meter) Rewrite(expr string) (steps int) {
+// RewriteCost returns the worst-case number of steps to find an expression's capture groups, for which RE2 cannot use
+// an automaton.
+func (m *Meter) RewriteCost(expr string) (steps int) {
 	re, prog := compile(expr)
 	if prog == nil {
-		return Whole
+		return FullScan
 	}
-	width, _ := m.explore(prog)
-	return longest(re) * width * slowStep
+	width, _ := m.buildAutomaton(prog)
+	return maxInputLength(re) * width * slowStepCost
 }
 
-// compile reads an expression as Latin-1, as Envoy does.
+// compile parses and compiles an expression as Latin-1, as Envoy does. It returns nil if the expression is invalid.
 func compile(expr string) (*syntax.Regexp, *syntax.Prog) {
 	var runes []rune
 	for _, b := range []byte(expr) {
@@ -68,13 +71,13 @@ func compile(expr string) (*syntax.Regexp, *syntax.Prog) {
 	return re, prog
 }
 
-// longest returns the number of bytes that an expression can read.
-func longest(re *syntax.Regexp) (n int) {
+// maxInputLength returns the largest number of bytes that an expression can consume.
+func maxInputLength(re *syntax.Regexp) (n int) {
 	for _, sub := range re.Sub {
 		if re.Op == syntax.OpAlternate {
-			n = max(n, longest(sub))
+			n = max(n, maxInputLength(sub))
 		} else {
-			n += longest(sub)
+			n += maxInputLength(sub)
 		}
 	}
 	switch {
@@ -83,14 +86,14 @@ func longest(re *syntax.Regexp) (n int) {
 	case re.Op == syntax.OpCharClass || re.Op == syntax.OpAnyChar || re.Op == syntax.OpAnyCharNotNL:
 		return 1
 	case re.Op == syntax.OpStar || re.Op == syntax.OpPlus || re.Op == syntax.OpRepeat && re.Max < 0:
-		return Whole
+		return FullScan
 	case re.Op == syntax.OpRepeat:
 		n *= re.Max
 	}
-	return min(n, Whole)
+	return min(n, FullScan)
 }
 
-// literalPrefix returns the text that all matches begin with, and whether they have no more.
+// literalPrefix returns the text that all matches begin with, and whether that text is the whole match.
 func literalPrefix(re *syntax.Regexp) (prefix string, whole bool) {
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -112,32 +115,32 @@ func literalPrefix(re *syntax.Regexp) (prefix string, whole bool) {
 
 // state is a state of the automaton.
 type state struct {
-	next []uint32 // the instructions that follow the last byte
-	last rune     // stands for that byte in assertions, -1 = there was none
+	next     []uint32 // the instructions that follow the last byte
+	lastByte rune     // represents the last byte in assertions; -1 at the start of the text
 }
 
-// explore builds the automaton of a program. It returns the most positions that are active at once, and whether the
-// automaton is small. If it is not, all positions count.
-func (m *Meter) explore(prog *syntax.Prog) (width int, small bool) {
-	positions, asserts := census(prog)
+// buildAutomaton builds the automaton of a program. It returns the largest number of positions that are active at once,
+// and whether the automaton is small. If the automaton is not small, width is the total number of positions.
+func (m *Meter) buildAutomaton(prog *syntax.Prog) (width int, small bool) {
+	positions, asserts := countPositions(prog)
 	m.effort += len(prog.Inst)
 	if m.effort > maxEffort {
 		return positions, false
 	}
-	bytes := m.distinctBytes(prog, asserts)
+	bytes := m.byteClasses(prog, asserts)
 	w := walker{prog: prog, visited: make([]int, len(prog.Inst))}
 	seen, size := map[string]bool{}, 0
 	for todo := []state{{[]uint32{uint32(prog.Start)}, -1}}; len(todo) > 0; todo = todo[1:] {
 		for _, b := range bytes {
 			to, active := w.step(todo[0], b)
 			if !asserts {
-				to.last = 0
+				to.lastByte = 0
 			}
 			if key := to.key(); len(to.next) > 0 && !seen[key] {
 				seen[key], todo, size = true, append(todo, to), size+64+8*len(bytes)+4*active
 			}
 			width, m.effort = max(width, active), m.effort+1+w.effort
-			if size > maxAutomaton || m.effort > maxEffort {
+			if size > maxAutomatonSize || m.effort > maxEffort {
 				return positions, false
 			}
 		}
@@ -145,11 +148,12 @@ func (m *Meter) explore(prog *syntax.Prog) (width int, small bool) {
 	return width, true
 }
 
-// census returns the number of instructions that read a byte, and whether any asks for the kind of a neighbouring byte.
-func census(prog *syntax.Prog) (positions int, asserts bool) {
+// countPositions returns the number of instructions that consume a byte, and whether any assertion, such as \b, depends
+// on a neighbouring byte.
+func countPositions(prog *syntax.Prog) (positions int, asserts bool) {
 	for i := range prog.Inst {
 		switch in := &prog.Inst[i]; {
-		case reads(in):
+		case consumesByte(in):
 			positions++
 		case in.Op == syntax.InstEmptyWidth:
 			asserts = asserts || syntax.EmptyOp(in.Arg)&^(syntax.EmptyBeginText|syntax.EmptyEndText) != 0
@@ -158,14 +162,14 @@ func census(prog *syntax.Prog) (positions int, asserts bool) {
 	return positions, asserts
 }
 
-func reads(in *syntax.Inst) bool { return in.Op >= syntax.InstRune }
+func consumesByte(in *syntax.Inst) bool { return in.Op >= syntax.InstRune }
 
-func takes(in *syntax.Inst, b rune) bool {
+func acceptsByte(in *syntax.Inst, b rune) bool {
 	return in.Op == syntax.InstRuneAny || in.Op == syntax.InstRuneAnyNotNL && b != '\n' || in.MatchRune(b)
 }
 
-// kindOf returns a byte that assertions cannot tell from the given one.
-func kindOf(b rune) rune {
+// assertionClass returns a representative byte that empty-width assertions treat the same as b.
+func assertionClass(b rune) rune {
 	switch {
 	case syntax.IsWordChar(b):
 		return 'a'
@@ -175,13 +179,13 @@ func kindOf(b rune) rune {
 	return ' '
 }
 
-// distinctBytes returns one byte of each class that a program treats alike.
-func (m *Meter) distinctBytes(prog *syntax.Prog, asserts bool) (out []rune) {
+// byteClasses groups the bytes that a program treats alike, and returns one byte from each group.
+func (m *Meter) byteClasses(prog *syntax.Prog, asserts bool) (out []rune) {
 	var signatures [256][]byte
 	known := map[string]bool{}
 	for i := range prog.Inst {
 		in := &prog.Inst[i]
-		if !reads(in) {
+		if !consumesByte(in) {
 			continue
 		}
 		key := string(append([]rune{rune(in.Op), rune(in.Arg)}, in.Rune...))
@@ -191,7 +195,7 @@ func (m *Meter) distinctBytes(prog *syntax.Prog, asserts bool) (out []rune) {
 		}
 		known[key], m.effort = true, m.effort+len(signatures)
 		for b := range signatures {
-			if takes(in, rune(b)) {
+			if acceptsByte(in, rune(b)) {
 				signatures[b] = binary.AppendUvarint(signatures[b], uint64(i))
 			}
 		}
@@ -199,7 +203,7 @@ func (m *Meter) distinctBytes(prog *syntax.Prog, asserts bool) (out []rune) {
 	clear(known)
 	for b, signature := range signatures {
 		if asserts {
-			signature = append(signature, byte(kindOf(rune(b))))
+			signature = append(signature, byte(assertionClass(rune(b))))
 		}
 		if !known[string(signature)] {
 			known[string(signature)], out = true, append(out, rune(b))
@@ -209,25 +213,25 @@ func (m *Meter) distinctBytes(prog *syntax.Prog, asserts bool) (out []rune) {
 }
 
 func (s state) key() string {
-	key := []byte{byte(s.last)}
+	key := []byte{byte(s.lastByte)}
 	for _, pc := range s.next {
 		key = binary.AppendUvarint(key, uint64(pc))
 	}
 	return string(key)
 }
 
-// A walker follows the instructions of a program.
+// A walker simulates a program, one byte at a time.
 type walker struct {
 	prog    *syntax.Prog
-	visited []int // for each instruction, the last round that has reached it
+	visited []int // for each instruction, the last round that reached it
 	round   int
-	effort  int // of the last step
+	effort  int // work done by the last step
 	stack   []uint32
 }
 
-// step returns the state after a byte, and the number of positions that have looked at it.
+// step returns the state after byte b, and the number of positions that examined b.
 func (w *walker) step(from state, b rune) (to state, active int) {
-	context := syntax.EmptyOpContext(from.last, b)
+	context := syntax.EmptyOpContext(from.lastByte, b)
 	w.round, w.effort, w.stack = w.round+1, 0, append(w.stack[:0], from.next...)
 	for len(w.stack) > 0 {
 		pc := w.stack[len(w.stack)-1]
@@ -237,9 +241,9 @@ func (w *walker) step(from state, b rune) (to state, active int) {
 		}
 		w.visited[pc], w.effort = w.round, w.effort+1
 		switch in := &w.prog.Inst[pc]; {
-		case reads(in):
+		case consumesByte(in):
 			active++
-			if takes(in, b) {
+			if acceptsByte(in, b) {
 				to.next = append(to.next, in.Out)
 			}
 		case in.Op == syntax.InstAlt || in.Op == syntax.InstAltMatch:
@@ -250,5 +254,5 @@ func (w *walker) step(from state, b rune) (to state, active int) {
 		}
 	}
 	slices.Sort(to.next)
-	return state{slices.Compact(to.next), kindOf(b)}, active
+	return state{slices.Compact(to.next), assertionClass(b)}, active
 }

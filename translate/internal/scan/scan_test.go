@@ -10,11 +10,11 @@ func TestOrdinaryExpressionsTakeOneScan(t *testing.T) {
 		`.*\.(js|css|png|jpe?g|woff2?)`: "", `(?i).*\b(android|iphone|ipad)\b.*`: "", `/(v1|v2)/.*`: "/v",
 		`/.*/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`: "/", `/\p{L}+/.{1,255}`: "/",
 		strings.Repeat("/abcdefg", 120) + ".*": strings.Repeat("/abcdefg", 120)} {
-		if steps, prefix := new(Meter).Match(expr); steps != Whole || prefix != want {
+		if steps, prefix := new(Meter).MatchCost(expr); steps != FullScan || prefix != want {
 			t.Errorf("%s: %d steps after %q", expr, steps, prefix)
 		}
 	}
-	if steps, _ := new(Meter).Match(`/v[0-9]{1,3}/(a|bc)`); steps != 8 {
+	if steps, _ := new(Meter).MatchCost(`/v[0-9]{1,3}/(a|bc)`); steps != 8 {
 		t.Errorf("an expression that reads 8 bytes takes %d steps", steps)
 	}
 }
@@ -22,28 +22,28 @@ func TestOrdinaryExpressionsTakeOneScan(t *testing.T) {
 func TestLargeAutomataCostTheirSize(t *testing.T) {
 	for expr, scans := range map[string]int{`/.*a.{600}x1`: 4000, `.*\b.{100}`: 800, `(?i).*[ab].{20}`: 160,
 		`.{0,1000}a.{600}`: 200} {
-		if steps, _ := new(Meter).Match(expr); steps < scans*Whole {
-			t.Errorf("%s takes only %d scans", expr, steps/Whole)
+		if steps, _ := new(Meter).MatchCost(expr); steps < scans*FullScan {
+			t.Errorf("%s takes only %d scans", expr, steps/FullScan)
 		}
 	}
 }
 
 func TestRewritesCostTheirWidth(t *testing.T) {
-	if steps, _ := new(Meter).Match(`/assets/.*-[a-zA-Z0-9_-]{20}\.js`); steps > 256*Whole {
-		t.Errorf("the names of hashed files take %d scans", steps/Whole)
+	if steps, _ := new(Meter).MatchCost(`/assets/.*-[a-zA-Z0-9_-]{20}\.js`); steps > 256*FullScan {
+		t.Errorf("the names of hashed files take %d scans", steps/FullScan)
 	}
-	if steps := new(Meter).Rewrite(`^(?:/api/v1/(.*))`); steps != slowStep*Whole {
-		t.Errorf("an ordinary rewrite takes %d scans", steps/Whole)
+	if steps := new(Meter).RewriteCost(`^(?:/api/v1/(.*))`); steps != slowStepCost*FullScan {
+		t.Errorf("an ordinary rewrite takes %d scans", steps/FullScan)
 	}
-	if steps := new(Meter).Rewrite("^/" + strings.Repeat("(.*)", 100)); steps < 100*slowStep*Whole {
-		t.Errorf("100 groups take %d scans", steps/Whole)
+	if steps := new(Meter).RewriteCost("^/" + strings.Repeat("(.*)", 100)); steps < 100*slowStepCost*FullScan {
+		t.Errorf("100 groups take %d scans", steps/FullScan)
 	}
 }
 
 func TestEffortIsBounded(t *testing.T) {
 	var m Meter
 	for range 100 {
-		m.Match(`/.*a.{600}x1`)
+		m.MatchCost(`/.*a.{600}x1`)
 	}
 	if m.effort > 2*maxEffort {
 		t.Errorf("the effort is %d", m.effort)

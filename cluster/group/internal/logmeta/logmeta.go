@@ -1,9 +1,9 @@
-// Package logmeta keeps the list of the log's files, and Raft's term and vote, in raft-wal's file wal-meta.db.
+// Package logmeta stores the list of log segments, and Raft's term and vote, in raft-wal's file wal-meta.db.
 //
 // raft-wal's own store for that file has no checksum: it panics on a damaged page, and returns a damaged term or vote
-// as if it were right. This one has the same layout, and keeps a checksum and the ID of its transaction in the
-// sequences of the two buckets. Earlier releases leave both as they are, so the checksum is binding only while that
-// transaction is the newest.
+// as if it were valid. This package uses the same layout, and adds a checksum and the ID of the transaction that wrote
+// the checksum. Both are stored in the sequence numbers of the two buckets. Earlier releases do not update them, so the
+// checksum is verified only if its transaction is the newest.
 package logmeta
 
 import (
@@ -27,7 +27,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// The sequence of the first bucket is the checksum, and that of the second one is the transaction.
+// buckets lists the file's buckets. The sequence number of the first holds the checksum, and the sequence number of the
+// second holds the transaction ID.
 var buckets = []string{metadb.StableBucket, metadb.MetaBucket}
 
 // Store implements types.MetaStore. It returns boltfile.ErrDamaged for a damaged file.
@@ -37,7 +38,8 @@ type Store struct {
 	file *os.File   // the file of db; db closes it
 }
 
-// Check inspects the file in a directory that no process is using. It may be missing only with the log.
+// Check verifies wal-meta.db in a directory that no process is using. A missing file is an error only if the directory
+// has log segments.
 func Check(dir string) error {
 	f, err := os.Open(filepath.Join(dir, metadb.FileName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,26 +49,27 @@ func Check(dir string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	return check(f)
+	return checkFile(f)
 }
 
-// checkNoLog returns an error if a directory without the file has a part of a log, whose term and vote are then lost.
+// checkNoLog is for a directory without wal-meta.db. It returns an error if the directory has log segments, because
+// their term and vote are then lost.
 func checkNoLog(dir string) error {
-	entries, _ := os.ReadDir(dir) // Whoever opens the log reports why it cannot.
+	entries, _ := os.ReadDir(dir) // An unreadable directory is reported when the log is opened.
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == ".wal" }) {
 		return boltfile.Damagef("%s is missing", filepath.Join(dir, metadb.FileName))
 	}
 	return nil
 }
 
-func check(f *os.File) error {
-	if err := audit(f); err != nil {
+func checkFile(f *os.File) error {
+	if err := checkContents(f); err != nil {
 		return fmt.Errorf("%s: %w", f.Name(), err)
 	}
 	return nil
 }
 
-func audit(f io.ReaderAt) error {
+func checkContents(f io.ReaderAt) error {
 	tree, err := boltfile.Read(f)
 	if err != nil {
 		return err
@@ -76,7 +79,7 @@ func audit(f io.ReaderAt) error {
 	sum := fnv.New64a()
 	err = tree.Walk(func(name string, sequence uint64) boltfile.Visitor {
 		names, sequences = append(names, name), append(sequences, sequence)
-		return adder(sum, name)
+		return checksumVisitor(sum, name)
 	})
 	switch {
 	case err != nil:
@@ -89,25 +92,26 @@ func audit(f io.ReaderAt) error {
 	return nil
 }
 
-// adder returns a function that adds the values of a bucket to a checksum.
-func adder(sum io.Writer, bucket string) func(key, value []byte) error {
+// checksumVisitor returns a function that adds a bucket's keys and values to a checksum.
+func checksumVisitor(sum io.Writer, bucket string) func(key, value []byte) error {
 	return func(key, value []byte) error {
 		_, err := fmt.Fprintf(sum, "%s %x %x\n", bucket, key, value)
 		return err
 	}
 }
 
-// Verify inspects the open file.
-func (s *Store) Verify() error { return s.use(func() error { return nil }) }
+// Verify checks the open file for damage.
+func (s *Store) Verify() error { return s.withIntactDB(func() error { return nil }) }
 
-// use calls f if the file is open and intact. So no write gives damaged values a new checksum.
-func (s *Store) use(f func() error) error {
+// withIntactDB calls f only if the file is open and intact, so that a write never gives damaged values a valid
+// checksum.
+func (s *Store) withIntactDB(f func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.db == nil {
 		return metadb.ErrUnintialized
 	}
-	if err := check(s.file); err != nil {
+	if err := checkFile(s.file); err != nil {
 		return err
 	}
 	return f()
@@ -168,7 +172,7 @@ func (s *Store) GetStable(key []byte) ([]byte, error) { return s.get(metadb.Stab
 func (s *Store) SetStable(key, value []byte) error { return s.put(metadb.StableBucket, key, value) }
 
 func (s *Store) get(bucket string, key []byte) (value []byte, err error) {
-	err = s.use(func() error {
+	err = s.withIntactDB(func() error {
 		return s.db.View(func(tx *bolt.Tx) error {
 			value = bytes.Clone(tx.Bucket([]byte(bucket)).Get(key))
 			return nil
@@ -179,22 +183,22 @@ func (s *Store) get(bucket string, key []byte) (value []byte, err error) {
 
 // put writes a value, or deletes it if it is nil.
 func (s *Store) put(bucket string, key, value []byte) error {
-	return s.use(func() error {
+	return s.withIntactDB(func() error {
 		return s.db.Update(func(tx *bolt.Tx) error {
 			b := tx.Bucket([]byte(bucket))
 			if value == nil {
-				return cmp.Or(b.Delete(key), stamp(tx))
+				return cmp.Or(b.Delete(key), writeChecksum(tx))
 			}
-			return cmp.Or(b.Put(key, value), stamp(tx))
+			return cmp.Or(b.Put(key, value), writeChecksum(tx))
 		})
 	})
 }
 
-// stamp writes the checksum. It is the last change of a transaction.
-func stamp(tx *bolt.Tx) error {
+// writeChecksum stores the checksum and the transaction ID. It must be the last change in a transaction.
+func writeChecksum(tx *bolt.Tx) error {
 	sum := fnv.New64a()
 	for _, name := range buckets {
-		if err := tx.Bucket([]byte(name)).ForEach(adder(sum, name)); err != nil {
+		if err := tx.Bucket([]byte(name)).ForEach(checksumVisitor(sum, name)); err != nil {
 			return err
 		}
 	}

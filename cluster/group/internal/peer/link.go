@@ -10,25 +10,25 @@ import (
 	"time"
 )
 
-// silence is how long a link waits for an answer before it pings the replica, and how long it then waits for a sign of
-// life.
-const silence = 2 * time.Second
+// silenceTimeout is how long a link waits for an answer before it pings the replica. It is also how long the link then
+// waits for any progress before it closes the connection.
+const silenceTimeout = 2 * time.Second
 
 // link is a connection to another replica, which carries any number of calls at the same time.
 type link struct {
-	dialed chan struct{} // closed when err, conn and client are set
-	err    error
-	conn   net.Conn // below TLS: closing it never waits
-	client *rpc.Client
+	dialDone chan struct{} // closed when err, conn and client are set
+	err      error
+	conn     net.Conn // the connection beneath TLS, whose Close never blocks
+	client   *rpc.Client
 
-	progress atomic.Int64 // grows with each sign of life; see counted
-	calls    atomic.Int64 // number of calls that wait for an answer
-	watching atomic.Bool  // see watch
-	silent   atomic.Bool  // watch has closed the connection
+	progress     atomic.Int64 // increases whenever data is transferred; see progressConn
+	pendingCalls atomic.Int64 // number of calls that wait for an answer
+	watching     atomic.Bool  // a timer of watchLiveness is running
+	timedOut     atomic.Bool  // watchLiveness has closed the connection
 }
 
 func (l *link) close() {
-	<-l.dialed
+	<-l.dialDone
 	if l.client != nil {
 		_ = l.client.Close()
 	}
@@ -36,15 +36,15 @@ func (l *link) close() {
 
 // exchange sends a request and waits for the answer. It gives up on a replica that is silent for too long.
 func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) {
-	l.calls.Add(1)
-	defer l.calls.Add(-1)
-	l.watch()
-	a := new(CallAnswer) // written to until the call is done, which may be later than ctx
+	l.pendingCalls.Add(1)
+	defer l.pendingCalls.Add(-1)
+	l.watchLiveness()
+	a := new(CallAnswer) // net/rpc may still write to a after ctx is done.
 	call := l.client.Go(serviceName+".Call", r, a, make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:
-		if call.Error != nil && l.silent.Load() {
-			return CallAnswer{}, fmt.Errorf("no sign of life in %v", 2*silence)
+		if call.Error != nil && l.timedOut.Load() {
+			return CallAnswer{}, fmt.Errorf("no sign of life in %v", 2*silenceTimeout)
 		}
 		return *a, call.Error
 	case <-ctx.Done():
@@ -52,55 +52,56 @@ func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) 
 	}
 }
 
-// watch closes the connection unless there is a sign of life soon, whether or not a call still waits by then. A machine
-// that is lost resets no connection, and the kernel retransmits for a quarter of an hour, while most calls give up
-// after a second. Closing also ends a write that waits for room in the socket.
-func (l *link) watch() {
+// watchLiveness closes the connection unless it makes progress soon, even if no call is waiting by then. A dead machine
+// does not reset its connections, and the kernel retransmits for a quarter of an hour, while most calls give up after a
+// second. Closing the connection also unblocks a write that waits for space in the socket buffer.
+func (l *link) watchLiveness() {
 	if l.watching.Swap(true) {
 		return
 	}
 	before := l.progress.Load()
 	ifSilent := func(do func()) {
-		time.AfterFunc(silence, func() {
+		time.AfterFunc(silenceTimeout, func() {
 			if l.progress.Load() == before {
 				do()
 				return
 			}
 			l.watching.Store(false)
-			if l.calls.Load() > 0 {
-				l.watch()
+			if l.pendingCalls.Load() > 0 {
+				l.watchLiveness()
 			}
 		})
 	}
 	ifSilent(func() {
 		ifSilent(func() {
-			l.silent.Store(true)
+			l.timedOut.Store(true)
 			_ = l.conn.Close()
 		})
 		l.client.Go(serviceName+".Ping", true, new(bool), make(chan *rpc.Call, 1))
 	})
 }
 
-// counted is a connection that counts its signs of life.
-type counted struct {
+// progressConn is a connection that increases a counter whenever it transfers data, which shows that the peer is alive.
+type progressConn struct {
 	net.Conn
 	progress *atomic.Int64
 }
 
 // Read implements net.Conn.
-func (c counted) Read(b []byte) (int, error) {
+func (c progressConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.progress.Add(int64(n))
 	return n, err
 }
 
-// WritePiece is the size in bytes of the pieces in which a long request is written.
-const WritePiece = 64 << 10
+// WriteChunkSize is the size in bytes of the chunks in which a long request is written.
+const WriteChunkSize = 64 << 10
 
-// Write implements net.Conn. A long request that advances is a sign of life too, since nothing is answered meanwhile. A
-// short one is not: the socket takes it in any case.
-func (c counted) Write(b []byte) (written int, err error) {
-	for piece := range slices.Chunk(b, WritePiece) {
+// Write implements net.Conn. Each chunk after the first counts as progress, because no answer arrives while a long
+// request is being written. A short request does not count, because the socket buffer accepts it even if the peer is
+// dead.
+func (c progressConn) Write(b []byte) (written int, err error) {
+	for piece := range slices.Chunk(b, WriteChunkSize) {
 		if written > 0 {
 			c.progress.Add(1)
 		}

@@ -61,7 +61,7 @@ func TestShortCallsFindASilentLink(t *testing.T) {
 			c := NewClient(self)
 			defer c.Disconnect()
 			answers := func() bool {
-				ctx, cancel := context.WithTimeout(t.Context(), silence/4)
+				ctx, cancel := context.WithTimeout(t.Context(), silenceTimeout/4)
 				defer cancel()
 				_, err := c.Call(ctx, address, "", CallHello, nil)
 				return err == nil

@@ -15,7 +15,7 @@ type Network interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// TCP is the Network of the operating system.
+// TCP implements Network with the operating system's TCP stack and resolver.
 type TCP struct{}
 
 // Listen implements Network.

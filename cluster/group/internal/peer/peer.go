@@ -1,10 +1,10 @@
-// Package peer connects the replicas of a group over mutual TLS. One port carries Raft's connections and the calls
-// between replicas. Both are accepted only from the same group, and from the replica that the certificate is for.
+// Package peer connects the replicas of a group over mutual TLS. One port carries both Raft connections and calls
+// between replicas. The port accepts them only from a replica of the same group whose certificate matches its ID.
 package peer
 
 import "errors"
 
-// Errors that callers test for. Some also cross a call; see kinds.
+// Errors that callers test for. Some are preserved across a remote call; see sentinelErrors.
 var (
 	ErrNoLeader = errors.New(
 		"the group has no leader: changes cannot be accepted until a majority of the replicas can reach each other")

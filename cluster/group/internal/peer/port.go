@@ -24,36 +24,37 @@ const (
 	protocolRPC  = "fleetgate-rpc"
 )
 
-// RaftTimeout is how long a connection for Raft's messages may make no progress.
+// RaftTimeout is how long a Raft connection may go without progress.
 const RaftTimeout = 10 * time.Second
 
-// handshakeRequest is the first message of a Raft connection. It names the replica that dials, and the one that it
-// expects.
+// handshakeRequest is the first message on a Raft connection. It names the dialing replica and the replica that the
+// dialer expects to reach.
 type handshakeRequest struct {
 	Cluster string `json:"cluster"`
 	From    string `json:"from"` // replica id
 	To      string `json:"to"`   // address with incarnation
 }
 
-// Self describes this replica to the others.
+// Self holds this replica's identity, and the settings with which it connects to its peers.
 type Self struct {
 	ID      string
-	Address string        // host:port#incarnation; "" = it does not listen
-	Cluster func() string // the name of its group, "" while none is known
+	Address string        // host:port#incarnation; empty if the replica does not listen
+	Cluster func() string // returns the name of the replica's group, or "" if it is not known yet
 	Certs   *pki.Source
 	Network Network
 	Log     *slog.Logger
 }
 
-// Port is the peer port: one listener with mutual TLS 1.3 under the peers' authority. ALPN separates Raft from calls.
+// Port is the peer port: a single listener that requires mutual TLS 1.3 with certificates from the peer CA. ALPN
+// separates Raft connections from calls.
 type Port struct {
 	Self
 	listener net.Listener
-	raft     *Queue
-	rpc      *Queue
+	raft     *ConnQueue
+	rpc      *ConnQueue
 
 	mu         sync.Mutex
-	conns      map[net.Conn]bool // accepted, open
+	conns      map[net.Conn]bool // the accepted connections that are still open
 	handshakes handshake.Limiter
 	closed     bool
 	work       sync.WaitGroup
@@ -70,7 +71,7 @@ func Listen(self Self, address string) (*Port, error) {
 		return nil, fmt.Errorf("listening for peers on %s: %w: choose an address of this machine", address, err)
 	}
 	p := &Port{Self: self, listener: l, conns: map[net.Conn]bool{}}
-	p.raft, p.rpc = NewQueue(self.Address), NewQueue(self.Address)
+	p.raft, p.rpc = NewConnQueue(self.Address), NewConnQueue(self.Address)
 	p.work.Go(p.accept)
 	return p, nil
 }
@@ -89,12 +90,12 @@ func (p *Port) accept() {
 			time.Sleep(50 * time.Millisecond) // most likely out of file descriptors: do not spin
 			continue
 		}
-		c := &tracked{Conn: raw, gone: p.untrackConn}
+		c := &trackedConn{Conn: raw, onClose: p.untrackConn}
 		if !p.trackConn(c) {
 			_ = c.Close()
 			return
 		}
-		p.work.Go(func() { p.admit(c) })
+		p.work.Go(func() { p.admitConn(c) })
 	}
 }
 
@@ -114,8 +115,8 @@ func (p *Port) untrackConn(c net.Conn) {
 	delete(p.conns, c)
 }
 
-// admit performs the TLS handshake and, for Raft, answers the handshakeRequest.
-func (p *Port) admit(raw net.Conn) {
+// admitConn performs the TLS handshake and, for Raft, answers the handshakeRequest.
+func (p *Port) admitConn(raw net.Conn) {
 	c := tls.Server(raw, p.Certs.ServerConfig(protocolRaft, protocolRPC))
 	end := p.handshakes.Begin(raw)
 	err := p.handshake(c)
@@ -168,13 +169,13 @@ func (p *Port) rejectReason(g handshakeRequest, cert *x509.Certificate) string {
 	case g.To != p.Address:
 		return fmt.Sprintf("the connection is for %s, but this is %s: the disk was replaced", g.To, p.Address)
 	}
-	return Mismatch(cert, g.From)
+	return CertificateMismatch(cert, g.From)
 }
 
-// Mismatch returns the reason why a certificate is not valid for a replica, "" if it is valid. A certificate that names
-// no replica is valid for any, because the peers' authority signs for replicas only. One that names something else,
-// such as a proxy, is valid for none.
-func Mismatch(cert *x509.Certificate, id string) string {
+// CertificateMismatch returns the reason why a certificate is not valid for the replica with the given ID, or "" if it
+// is valid. A certificate without a SPIFFE ID is valid for any replica, because the peer CA signs only for replicas. A
+// certificate that names something else, such as a proxy, is valid for no replica.
+func CertificateMismatch(cert *x509.Certificate, id string) string {
 	for _, u := range cert.URIs {
 		pod, isReplica := strings.CutPrefix(u.String(), pki.ReplicaURI(""))
 		if u.Scheme != "spiffe" {
@@ -187,7 +188,8 @@ func Mismatch(cert *x509.Certificate, id string) string {
 	return ""
 }
 
-// PodOf returns a replica ID without its incarnation. It returns an ID that has none unchanged.
+// PodOf returns the pod name in a replica ID by removing the incarnation suffix. It returns an ID without that suffix
+// unchanged.
 func PodOf(id string) string {
 	if pod, ok := store.PodOf(id); ok {
 		return pod
@@ -195,7 +197,7 @@ func PodOf(id string) string {
 	return id
 }
 
-// HostPort returns an address without its incarnation.
+// HostPort returns the host:port of an address of the form host:port#incarnation.
 func HostPort(address string) string {
 	hostport, _, _ := strings.Cut(address, "#")
 	return hostport
@@ -272,33 +274,33 @@ func (p *Port) Close() error {
 	return err
 }
 
-// tracked is an accepted connection that reports when it is closed.
-type tracked struct {
+// trackedConn is an accepted connection that calls onClose when it is closed.
+type trackedConn struct {
 	net.Conn
-	once sync.Once
-	gone func(net.Conn)
+	once    sync.Once
+	onClose func(net.Conn)
 }
 
-func (t *tracked) Close() error {
-	t.once.Do(func() { t.gone(t) })
+func (t *trackedConn) Close() error {
+	t.once.Do(func() { t.onClose(t) })
 	return t.Conn.Close()
 }
 
-// Queue is a net.Listener of admitted connections.
-type Queue struct {
+// ConnQueue is a net.Listener whose Accept returns the connections that are passed to Put.
+type ConnQueue struct {
 	conns chan net.Conn
 	done  chan struct{}
 	once  sync.Once
 	addr  namedAddr
 }
 
-// NewQueue returns an empty Queue whose Addr is addr.
-func NewQueue(addr string) *Queue {
-	return &Queue{conns: make(chan net.Conn), done: make(chan struct{}), addr: namedAddr(addr)}
+// NewConnQueue returns an empty Queue whose Addr is addr.
+func NewConnQueue(addr string) *ConnQueue {
+	return &ConnQueue{conns: make(chan net.Conn), done: make(chan struct{}), addr: namedAddr(addr)}
 }
 
-// Put waits until a connection is accepted. It returns false if the queue is closed first.
-func (q *Queue) Put(c net.Conn) bool {
+// Put hands c to Accept, and blocks until Accept takes it. It returns false if the queue is closed first.
+func (q *ConnQueue) Put(c net.Conn) bool {
 	select {
 	case q.conns <- c:
 		return true
@@ -308,7 +310,7 @@ func (q *Queue) Put(c net.Conn) bool {
 }
 
 // Accept implements net.Listener.
-func (q *Queue) Accept() (net.Conn, error) {
+func (q *ConnQueue) Accept() (net.Conn, error) {
 	select {
 	case c := <-q.conns:
 		return c, nil
@@ -318,15 +320,16 @@ func (q *Queue) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (q *Queue) Close() error {
+func (q *ConnQueue) Close() error {
 	q.once.Do(func() { close(q.done) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (q *Queue) Addr() net.Addr { return q.addr }
+func (q *ConnQueue) Addr() net.Addr { return q.addr }
 
-// namedAddr is an address that keeps its DNS name. An IP address would outlive its pod in the log.
+// namedAddr is a net.Addr that holds a DNS name. Raft stores addresses in its log, where an IP address would outlive
+// its pod.
 type namedAddr string
 
 func (namedAddr) Network() string  { return "tcp" }

@@ -26,14 +26,14 @@ type CallRequest struct {
 	Name    string
 	Cluster string
 	From    string
-	To      string        // replica ID, "" = any replica
-	Timeout time.Duration // how long the caller waits, 0 = without a limit
+	To      string        // replica ID; empty means any replica
+	Timeout time.Duration // how long the caller waits; 0 means no limit
 	Body    []byte
 }
 
 // CallAnswer is the answer to a call. If Error is set, the body is its message.
 type CallAnswer struct {
-	Error string // a key of kinds, or one of the constants below
+	Error string // a key of sentinelErrors, or one of the constants below
 	Body  []byte
 }
 
@@ -42,8 +42,8 @@ const (
 	errorOther    = "other"
 )
 
-// MaxBody bounds the body of a call in bytes, and maxAnswer that of its answer. One answer may hold what the leader
-// knows about a hundred thousand routes.
+// MaxBody and maxAnswer are the maximum sizes in bytes of a request body and of an answer body. One answer may hold the
+// leader's data about a hundred thousand routes.
 const (
 	MaxBody   = 16 << 20
 	maxAnswer = 256 << 20
@@ -53,23 +53,24 @@ const (
 const (
 	CallHello = "group/hello"
 	CallJoin  = "group/join"
-	// CallComplain names its group without the generation, which a replica knows only once it has opened the group.
+	// CallComplain carries the group's name without its generation, because a replica learns the generation only when
+	// it opens the group.
 	CallComplain = "group/complain"
 )
 
-// kinds are the errors that callers can still test for after a call.
-var kinds = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge, "closed": ErrClosed,
+// sentinelErrors maps wire names to the errors that errors.Is still matches after a remote call.
+var sentinelErrors = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge, "closed": ErrClosed,
 	"level": store.ErrLevel}
 
-// Caller makes calls to other replicas and answers theirs, on the peer port. A call over HTTP/2 costs six times as
-// much CPU as one of net/rpc, and replicas call each other all the time.
+// Caller makes calls to other replicas and answers their calls on the peer port. It uses net/rpc, because a call over
+// HTTP/2 costs six times as much CPU, and replicas call each other constantly.
 type Caller struct {
 	self Self
 	ctx  context.Context // context of the handlers
 	stop context.CancelFunc
-	work sync.WaitGroup // connections of other replicas, with their handlers
+	work sync.WaitGroup // tracks incoming connections and their handlers
 
-	firstRelease rate.Sometimes // logs firstReleaseAdvice
+	firstReleaseLog rate.Sometimes // rate-limits the logging of firstReleaseAdvice
 
 	mu       sync.RWMutex
 	handlers map[string]Handler
@@ -79,7 +80,7 @@ type Caller struct {
 // NewClient returns a Caller that answers no calls.
 func NewClient(self Self) *Caller {
 	c := &Caller{self: self, handlers: map[string]Handler{}, links: map[string]*link{},
-		firstRelease: rate.Sometimes{Interval: 30 * time.Second}}
+		firstReleaseLog: rate.Sometimes{Interval: 30 * time.Second}}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c
 }
@@ -99,14 +100,14 @@ func NewCaller(p *Port) *Caller {
 	return c
 }
 
-// Handler returns the handler of the calls with a name, or nil.
+// Handler returns the handler for the named call, or nil.
 func (c *Caller) Handler(name string) Handler {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.handlers[name]
 }
 
-// Handle registers h for the calls with a name.
+// Handle registers h as the handler for the named call.
 func (c *Caller) Handle(name string, h Handler) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,7 +126,8 @@ func (c *Caller) serve(conn *tls.Conn) {
 
 const serviceName = "Replica"
 
-// service is what a connected replica can call. net/rpc requires its methods, and their types, to be exported.
+// service is the net/rpc service that a connected replica calls. net/rpc requires its methods and their argument types
+// to be exported.
 type service struct {
 	c    *Caller
 	conn *tls.Conn
@@ -142,19 +144,19 @@ func (s *service) Call(r CallRequest, a *CallAnswer) error {
 		a.Error, a.Body = errorRejected, []byte(reason)
 		return nil
 	}
-	out, err := s.c.answer(r)
+	out, err := s.c.runHandler(r)
 	if err == nil && len(out) > maxAnswer {
 		err = fmt.Errorf("the answer exceeds %d bytes: request less", maxAnswer)
 	}
 	a.Body = out
 	if err != nil {
-		a.Error, a.Body = kindOf(err), []byte(err.Error())
+		a.Error, a.Body = errorKind(err), []byte(err.Error())
 	}
 	return nil
 }
 
-// answer runs the handler of a call. A panic fails that call alone.
-func (c *Caller) answer(r CallRequest) (out []byte, err error) {
+// runHandler runs the handler of a call. A panic in the handler fails only that call.
+func (c *Caller) runHandler(r CallRequest) (out []byte, err error) {
 	h := c.Handler(r.Name)
 	if h == nil {
 		return nil, fmt.Errorf("%s has no handler for call %q: run the same version on all replicas", c.self.ID, r.Name)
@@ -178,9 +180,9 @@ func (c *Caller) answer(r CallRequest) (out []byte, err error) {
 	return h(ctx, r.From, r.Body)
 }
 
-// kindOf returns the kind of an error, by which the caller can recognize it.
-func kindOf(err error) string {
-	for kind, sentinel := range kinds {
+// errorKind returns the key of err in sentinelErrors, or errorOther.
+func errorKind(err error) string {
+	for kind, sentinel := range sentinelErrors {
 		if errors.Is(err, sentinel) {
 			return kind
 		}
@@ -199,12 +201,13 @@ func (c *Caller) rejectReason(r CallRequest, cert *x509.Certificate) string {
 	}
 	stranger := theirs == "" || mine == ""
 	switch {
-	case !stranger && theirs != mine && r.Name != CallHello: // hello must tell a replica that it is misplaced
+	case !stranger && theirs != mine && r.Name != CallHello:
+		// Hello is exempt, so that a replica can learn that it is in the wrong group.
 		return fmt.Sprintf("%s belongs to group %s, but %s belongs to group %s", c.self.ID, mine, r.From, theirs)
 	case stranger && r.Name != CallHello && r.Name != CallJoin:
 		return "a replica that belongs to no group can only request to join one"
 	}
-	return Mismatch(cert, r.From)
+	return CertificateMismatch(cert, r.From)
 }
 
 // Call calls the replica at hostport. Unless to is "", the replica must have that ID.
@@ -222,21 +225,21 @@ func (c *Caller) Call(ctx context.Context, hostport, to, name string, body []byt
 		return nil, fmt.Errorf("call %s to %s: %w: %w", name, hostport, ErrNotReached, err)
 	case a.Error == "":
 		return a.Body, nil
-	case kinds[a.Error] != nil:
-		return nil, fmt.Errorf("call %s to %s: %w", name, hostport, kinds[a.Error])
+	case sentinelErrors[a.Error] != nil:
+		return nil, fmt.Errorf("call %s to %s: %w", name, hostport, sentinelErrors[a.Error])
 	case a.Error == errorRejected:
 		return nil, fmt.Errorf("call %s to %s: %w: rejected: %s", name, hostport, ErrNotReached, a.Body)
 	}
 	return nil, fmt.Errorf("call %s to %s: %s", name, hostport, a.Body)
 }
 
-// exchange sends a request and returns the answer. If an existing connection turns out to be closed, because the
-// replica has restarted, the request is sent over another one.
+// exchange sends a request and returns the answer. If an existing connection turns out to be closed, as after a restart
+// of the peer, exchange retries on a new connection.
 func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (a CallAnswer, err error) {
 	for {
-		l, isNew := c.link(hostport)
+		l, isNew := c.linkTo(hostport)
 		select {
-		case <-l.dialed:
+		case <-l.dialDone:
 			err = l.err
 		case <-ctx.Done():
 			return a, ctx.Err()
@@ -247,44 +250,45 @@ func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (
 		if err == nil || ctx.Err() != nil {
 			return a, err
 		}
-		c.drop(hostport, l)
+		c.dropLink(hostport, l)
 		if isNew {
 			return a, err
 		}
 	}
 }
 
-// link returns the connection to a replica, and whether it did not exist yet.
-func (c *Caller) link(hostport string) (l *link, isNew bool) {
+// linkTo returns the link to a replica, and dials it if necessary. isNew reports whether this call created the link.
+func (c *Caller) linkTo(hostport string) (l *link, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l = c.links[hostport]
 	if l != nil {
 		return l, false
 	}
-	l = &link{dialed: make(chan struct{})}
+	l = &link{dialDone: make(chan struct{})}
 	c.links[hostport] = l
 	go c.dial(l, hostport)
 	return l, true
 }
 
-// dial connects. It does not depend on the call that needs the connection first, because others wait for it too.
+// dial connects a link. It does not use the context of the call that created the link, because other calls wait for the
+// same link.
 func (c *Caller) dial(l *link, hostport string) {
-	defer close(l.dialed)
-	ctx, cancel := context.WithTimeout(c.ctx, 2*silence)
+	defer close(l.dialDone)
+	ctx, cancel := context.WithTimeout(c.ctx, 2*silenceTimeout)
 	defer cancel()
 	conn, err := c.self.dial(ctx, hostport, protocolRPC)
-	if speaksFirstRelease(err) {
-		c.firstRelease.Do(func() { c.self.Log.Error(firstReleaseAdvice, "replica", hostport) })
+	if isFirstReleaseError(err) {
+		c.firstReleaseLog.Do(func() { c.self.Log.Error(firstReleaseAdvice, "replica", hostport) })
 	}
 	l.err = err
 	if err == nil {
-		l.conn, l.client = conn.NetConn(), rpc.NewClient(counted{conn, &l.progress})
+		l.conn, l.client = conn.NetConn(), rpc.NewClient(progressConn{conn, &l.progress})
 	}
 }
 
-// drop closes a connection that has failed.
-func (c *Caller) drop(hostport string, l *link) {
+// dropLink closes a connection that has failed.
+func (c *Caller) dropLink(hostport string, l *link) {
 	c.mu.Lock()
 	if c.links[hostport] == l {
 		delete(c.links, hostport)
@@ -316,8 +320,8 @@ const firstReleaseAdvice = "another replica seems to run release ff09fa4, which 
 	"volumes stay, and proxies keep serving: kubectl -n fleetgate-system delete statefulset fleetgate " +
 	"--cascade=foreground, then apply the new manifests again"
 
-// speaksFirstRelease reports whether a connection for calls failed because the peer does not know their protocol.
-// crypto/tls does not export the type of the alerts that it receives.
-func speaksFirstRelease(err error) bool {
+// isFirstReleaseError reports whether a dial failed because the peer does not support protocolRPC, which the first
+// release lacks. It matches the error text, because crypto/tls does not export the type of the alerts that it receives.
+func isFirstReleaseError(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "tls: no application protocol")
 }

@@ -4,7 +4,7 @@ local function unknown() return "" end
 
 local numbers = {rank = true, requests = true, seconds = true}
 
--- parse returns the fields of the first line, with those of the other lines as a list: see feature.newShortcut.
+-- parse returns the fields of the first line, with those of the other lines as a list: see feature.newFastPath.
 local function parse(text)
   local settings
   for line in text:gmatch("[^\n]+") do

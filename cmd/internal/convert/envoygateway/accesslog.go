@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// accessLog returns the access log of an EnvoyFleet, nil for the default. It is the first sink that can be converted.
+// accessLog returns the accessLog field of an EnvoyFleet, or nil for the default. It uses the first sink that can be
+// converted.
 func (c *converter) accessLog(f field) (out Map) {
 	if f.at("disable").take() == true {
 		f.take()
@@ -21,7 +22,7 @@ func (c *converter) accessLog(f field) (out Map) {
 	const remedy = "a fleet has one access log of requests, on standard output or for an OTLP collector without TLS"
 	for _, setting := range f.at("settings").items() {
 		if out != nil || !slices.Contains([]string{"", "Route"}, setting.at("type").peek()) {
-			setting.lose(remedy)
+			setting.markLost(remedy)
 			continue
 		}
 		sinks := setting.at("sinks").items()
@@ -35,25 +36,25 @@ func (c *converter) accessLog(f field) (out Map) {
 					continue
 				}
 			}
-			sink.lose(remedy)
+			sink.markLost(remedy)
 		}
 		if out == nil {
-			setting.at("format").needless("its log is not converted")
+			setting.at("format").markNoEffect("its log is not converted")
 			continue
 		}
-		setting.at("type").different("requests that no route matches are logged too")
-		setting.at("matches").lose("all requests are logged. Filter them where the logs are collected")
-		out = merged(out, logFormat(setting.at("format"), out["type"] == "Text"))
+		setting.at("type").markDifferent("requests that no route matches are logged too")
+		setting.at("matches").markLost("all requests are logged. Filter them where the logs are collected")
+		out = mergeMaps(out, logFormat(setting.at("format"), out["type"] == "Text"))
 	}
 	return out
 }
 
-// logSink returns the type of a log and its collector, nil if a fleet cannot log there.
+// logSink returns the type and the collector of an access log, or nil if Fleetgate does not support the sink.
 func (c *converter) logSink(sink field, format string) Map {
 	if path := sink.at("file.path"); path.peek() == "/dev/stdout" || path.peek() == "/dev/stderr" {
 		sink.take()
 		if path.peek() == "/dev/stderr" {
-			sink.different("the log goes to standard output")
+			sink.markDifferent("the log goes to standard output")
 		}
 		return Map{"type": cmp.Or(format, "JSON")}
 	}
@@ -61,52 +62,52 @@ func (c *converter) logSink(sink field, format string) Map {
 		return nil
 	}
 	b := c.collector(sink.at("openTelemetry"))
-	if b == nil || b.secure || c.validationOf(b.ref) != nil {
+	if b == nil || b.usesTLS || c.tlsValidationOf(b.ref) != nil {
 		return nil
 	}
 	sink.at("type").take()
 	host := cmp.Or(b.hostname, b.name+"."+b.namespace+".svc.cluster.local")
 	return Map{"type": "OTLP",
-		"collector": net.JoinHostPort(host, cmp.Or(text(b.port), text(valueAt(b.external, "port", "number"))))}
+		"collector": net.JoinHostPort(host, cmp.Or(text(b.port), text(valueAt(b.xBackendSpec, "port", "number"))))}
 }
 
-// logFormat returns the format of a log of text, or the fields of another one.
+// logFormat returns the format string of a text log, or the fields of a structured log.
 func logFormat(f field, isText bool) Map {
 	f.at("type").take()
 	if isText {
-		f.at("json").needless("the log is text")
+		f.at("json").markNoEffect("the log is text")
 		return compact(Map{"format": withKnownOperators(f.at("text"))})
 	}
-	f.at("text").lose("only a log on standard output can be text. Write its values as json")
+	f.at("text").markLost("only a log on standard output can be text. Write its values as json")
 	fields := Map{}
 	for name, value := range f.at("json").entries() {
-		if format := withKnownOperators(value); format != missing || value.peek() == missing {
+		if format := withKnownOperators(value); format != missingValue || value.peek() == missingValue {
 			fields[name] = format
 		}
 	}
-	return compact(Map{"fields": orNil(fields)})
+	return compact(Map{"fields": compactOrNil(fields)})
 }
 
-// missing is what Envoy logs for a value that it does not have.
-const missing = "-"
+// missingValue is the placeholder that Envoy logs for an unavailable value.
+const missingValue = "-"
 
-// operator matches one of Envoy's command operators, or the escape of a percent sign.
-var operator = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
+// commandOperator matches an Envoy command operator or an escaped percent sign.
+var commandOperator = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
 
-// withKnownOperators returns the format in a field, without the operators that Fleetgate refuses.
+// withKnownOperators returns the format string in f, with the operators that Fleetgate rejects replaced.
 func withKnownOperators(f field) string {
-	return operator.ReplaceAllStringFunc(f.text(), func(op string) string {
+	return commandOperator.ReplaceAllStringFunc(f.text(), func(op string) string {
 		switch {
-		case strings.Contains(op, "envoy-gateway"): // its metadata of routes
-			f.different(op + " becomes %ROUTE_NAME%, which has the kind, the namespace and the name of the route")
+		case strings.Contains(op, "envoy-gateway"): // Envoy Gateway's route metadata
+			f.markDifferent(op + " becomes %ROUTE_NAME%, which has the kind, the namespace and the name of the route")
 			return "%ROUTE_NAME%"
 		case (envoy.AccessLog{Format: op}).Check() != nil:
-			f.lose("Fleetgate refuses " + op + ", so the log lacks this value. Choose another of Envoy's operators")
-			return missing
+			f.markLost("Fleetgate refuses " + op + ", so the log lacks this value. Choose another of Envoy's operators")
+			return missingValue
 		case strings.Contains(op, "METADATA(") || strings.Contains(op, "FILTER_STATE("):
-			f.different(op + " is empty unless a filter of Fleetgate's sets the same key")
+			f.markDifferent(op + " is empty unless a filter of Fleetgate's sets the same key")
 		case op == "%ROUTE_NAME%" || strings.HasPrefix(op, "%UPSTREAM_CLUSTER"):
-			f.different("routes and Envoy clusters have other names")
+			f.markDifferent("routes and Envoy clusters have other names")
 		}
 		return op
 	})

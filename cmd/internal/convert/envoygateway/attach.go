@@ -12,9 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// attach converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest one of a target
-// wins.
-func attach[P any](c *converter, kind string, from func(convert.Object) (*P, field)) map[ref]*P {
+// attachPolicies converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest policy
+// for a target wins.
+func attachPolicies[P any](c *converter, kind string, from func(convert.Object) (*P, field)) map[ref]*P {
 	policies := slices.Clone(c.in.All(group, kind))
 	slices.SortStableFunc(policies, func(a, b convert.Object) int {
 		return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time)
@@ -34,29 +34,29 @@ func attach[P any](c *converter, kind string, from func(convert.Object) (*P, fie
 				spec.notes.NotConverted("", winner.String()+" also targets "+target.String()+", and files do not say "+
 					"which is older. Convert the cluster with --context, or remove one")
 				if !slices.Equal(first.restrictions(), spec.restrictions()) {
-					c.denied[target] = "it is unknown which " + kind + " applies to " + target.String()
+					c.deniedTargets[target] = "it is unknown which " + kind + " applies to " + target.String()
 				}
 			default:
 				spec.notes.NoEffect("", "the older "+winner.String()+" applies to "+target.String())
 			}
 		}
-		spec.loseRest()
+		spec.markRestLost()
 	}
 	return attached
 }
 
-// targetsOf returns the targets of a policy that are converted.
+// targetsOf returns a policy's targets, leaving out the objects that are not being converted.
 func (c *converter) targetsOf(spec field) (targets []ref) {
 	namespace := spec.object.GetNamespace()
 	for _, f := range append(spec.at("targetRefs").items(), spec.at("targetRef")) {
 		if !f.isSet() {
 			continue
 		}
-		target := referent(f.value, "", namespace)
-		f.judged[f.path] = true
-		if c.names[target.String()] {
+		target := parseRef(f.value, "", namespace)
+		f.hasVerdict[f.path] = true
+		if c.knownTargets[target.String()] {
 			targets = append(targets, target)
-		} else if f.object.Source == "" { // A cluster has no other targets.
+		} else if f.object.Source == "" { // The input is a whole cluster, so no target can be missing from it.
 			f.notes.NoEffect(f.path, "Envoy Gateway serves no "+target.String())
 		} else {
 			f.notes.NotConverted(f.path, target.String()+" is not in the input, or Envoy Gateway does not serve it. "+
@@ -64,53 +64,54 @@ func (c *converter) targetsOf(spec field) (targets []ref) {
 		}
 	}
 	for _, f := range spec.at("targetSelectors").items() {
-		targets = append(targets, c.selected(f)...)
+		targets = append(targets, c.selectedTargets(f)...)
 	}
 	return targets
 }
 
-// selected returns the objects that a target selector matches. If it cannot be evaluated, that is all that it may.
-func (c *converter) selected(f field) (targets []ref) {
+// selectedTargets returns the objects that a target selector matches. If the selector cannot be evaluated, it returns
+// every object that the selector might match.
+func (c *converter) selectedTargets(f field) (targets []ref) {
 	f.at("group").take()
 	kind, selector := f.at("kind").text(), labels.Everything()
 	var parsed metav1.LabelSelector
 	fields := compact(Map{"matchLabels": f.at("matchLabels").take(),
 		"matchExpressions": f.at("matchExpressions").take()})
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &parsed) != nil {
-		f.lose("it is no label selector")
+		f.markLost("it is no label selector")
 	} else if s, err := metav1.LabelSelectorAsSelector(&parsed); err != nil {
-		f.lose(err.Error())
+		f.markLost(err.Error())
 	} else {
 		selector = s
 	}
 	f.at("namespaces.from").ignore("Same")
 	everywhere := !slices.Contains([]string{"", "Same"}, f.at("namespaces.from").peek())
 	if everywhere {
-		f.at("namespaces").lose("a policy applies in its own namespace. Copy it into the others")
+		f.at("namespaces").markLost("a policy applies in its own namespace. Copy it into the others")
 	}
-	f.different("the objects that match now are named. One that gets these labels later is not covered")
+	f.markDifferent("the objects that match now are named. One that gets these labels later is not covered")
 	for _, o := range c.in.All(convert.GatewayGroup, kind) {
-		if (o.GetNamespace() == f.object.GetNamespace() || everywhere && f.denial != "") &&
-			c.names[refTo(o).String()] && selector.Matches(labels.Set(o.GetLabels())) {
+		if (o.GetNamespace() == f.object.GetNamespace() || everywhere && f.denyReason != "") &&
+			c.knownTargets[refTo(o).String()] && selector.Matches(labels.Set(o.GetLabels())) {
 			targets = append(targets, refTo(o))
 		}
 	}
 	return targets
 }
 
-// denyExtensions denies the targets of code and patches, which may do anything.
+// denyExtensions denies requests to the targets of extension and patch policies, because their effect is unknown.
 func (c *converter) denyExtensions() {
 	for _, kind := range []string{"EnvoyExtensionPolicy", "EnvoyPatchPolicy"} {
 		for _, o := range c.in.All(group, kind) {
-			spec := c.read(o, "spec")
-			spec.lose("Lua, Wasm, external processing and patches are never interpreted. If it checks requests, " +
+			spec := c.readSpec(o, "spec")
+			spec.markLost("Lua, Wasm, external processing and patches are never interpreted. If it checks requests, " +
 				"replace it with an AccessPolicy or the filter ExternalAuth")
 			if class := spec.at("targetRef"); class.at("kind").peek() == "GatewayClass" {
-				c.denied[ref{kind: "GatewayClass", name: class.at("name").peek()}] = spec.denial
+				c.deniedTargets[ref{kind: "GatewayClass", name: class.at("name").peek()}] = spec.denyReason
 				continue
 			}
 			for _, target := range c.targetsOf(spec) {
-				c.denied[target] = o.String() + " is not converted"
+				c.deniedTargets[target] = o.String() + " is not converted"
 			}
 		}
 	}

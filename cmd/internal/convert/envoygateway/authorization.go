@@ -10,19 +10,19 @@ import (
 	"go4.org/netipx"
 )
 
-const orderedRules = "a rule of an AccessPolicy matches paths, methods, headers, addresses and claims. For other " +
-	"conditions, use forward authentication"
+const ruleConditionsRemedy = "a rule of an AccessPolicy matches paths, methods, headers, addresses and claims. " +
+	"For other conditions, use forward authentication"
 
-// authorization returns the fields of an AccessPolicy for some rules, of which the first that matches decides. jwt is
-// the policy's converted field of that name, or nil.
+// authorization converts authorization rules, where the first matching rule wins, into fields of an AccessPolicy. jwt
+// is the policy's converted jwt field, or nil.
 func authorization(f field, jwt Map) Map {
 	if !f.isSet() {
 		return nil
 	}
 	allowsRest := f.at("defaultAction").text() == "Allow"
-	rules := expressible(f.at("rules").items(), allowsRest)
-	if needOrder(rules, allowsRest, jwt) {
-		return Map{"rules": ordered(rules, allowsRest, jwt)}
+	rules := expressibleRules(f.at("rules").items(), allowsRest)
+	if needOrderedRules(rules, allowsRest, jwt) {
+		return Map{"rules": orderedAccessRules(rules, allowsRest, jwt)}
 	}
 	var allowed, decided netipx.IPSetBuilder
 	var claims []Map
@@ -31,36 +31,37 @@ func authorization(f field, jwt Map) Map {
 		if token := rule.at("principal.jwt"); token.isSet() {
 			claims = claimsOf(token)
 		}
-		ranges := rangesOf(rule.at("principal.clientCIDRs"))
-		ranges.RemoveSet(setOf(&decided))
-		decided.AddSet(setOf(&ranges))
+		ranges := ipRangesOf(rule.at("principal.clientCIDRs"))
+		ranges.RemoveSet(buildIPSet(&decided))
+		decided.AddSet(buildIPSet(&ranges))
 		if rule.at("action").text() == "Allow" {
-			allowed.AddSet(setOf(&ranges))
+			allowed.AddSet(buildIPSet(&ranges))
 		}
 	}
 	if allowsRest {
 		decided.Complement()
-		allowed.AddSet(setOf(&decided))
+		allowed.AddSet(buildIPSet(&decided))
 	}
-	return compact(Map{"addresses": addresses(&allowed), "claims": claims})
+	return compact(Map{"addresses": addressesSpec(&allowed), "claims": claims})
 }
 
-func allows(rule field) bool { return valueAt(rule.value, "action") == "Allow" }
+func isAllowRule(rule field) bool { return valueAt(rule.value, "action") == "Allow" }
 
-// needOrder reports whether lists of addresses and claims cannot say what the rules do. Those lists also work for
-// streams, and refuse a client before it is asked to log in. They take the claims of the only rule that allows, if
-// every request has a token of one issuer.
-func needOrder(rules []field, allowsRest bool, jwt Map) bool {
-	allowing := len(slices.DeleteFunc(slices.Clone(rules), func(rule field) bool { return !allows(rule) }))
+// needOrderedRules reports whether the rules cannot be expressed as plain lists of addresses and claims. The lists are
+// preferred, because they also work for L4 routes and deny a client before it is asked to authenticate. The lists can
+// express claims only for a single Allow rule, and only if every request has a token from one issuer.
+func needOrderedRules(rules []field, allowsRest bool, jwt Map) bool {
+	allowing := len(slices.DeleteFunc(slices.Clone(rules), func(rule field) bool { return !isAllowRule(rule) }))
 	return slices.ContainsFunc(rules, func(rule field) bool {
 		return valueAt(rule.value, "operation") != nil || valueAt(rule.value, "principal", "headers") != nil ||
 			valueAt(rule.value, "principal", "jwt") != nil &&
-				(!allows(rule) || allowsRest || allowing > 1 || jwt["optional"] != nil || jwt["otherIssuers"] != nil)
+				(!isAllowRule(rule) || allowsRest || allowing > 1 ||
+					jwt["optional"] != nil || jwt["otherIssuers"] != nil)
 	})
 }
 
-// ordered returns the rules of an AccessPolicy.
-func ordered(rules []field, allowsRest bool, jwt Map) (out []Map) {
+// orderedAccessRules converts authorization rules into the rules field of an AccessPolicy.
+func orderedAccessRules(rules []field, allowsRest bool, jwt Map) (out []Map) {
 	for _, rule := range rules {
 		rule.at("name").take()
 		match := Map{"methods": rule.at("operation.methods").texts(), "paths": pathsOf(rule.at("operation.path")),
@@ -77,16 +78,16 @@ func ordered(rules []field, allowsRest bool, jwt Map) (out []Map) {
 			}
 			match["claims"] = claims
 		}
-		if !allows(rule) && (match["paths"] != nil || headers != nil || valueAt(rule.value, "operation") != nil) {
-			rule.at("action").different("it also denies other spellings, such as a path in upper case, and HEAD for " +
-				"GET")
+		if !isAllowRule(rule) && (match["paths"] != nil || headers != nil || valueAt(rule.value, "operation") != nil) {
+			rule.at("action").markDifferent("it also denies other spellings, such as a path in upper case, " +
+				"and HEAD for GET")
 		}
-		out = append(out, compact(Map{"action": rule.at("action").text(), "match": orNil(match)}))
+		out = append(out, compact(Map{"action": rule.at("action").text(), "match": compactOrNil(match)}))
 	}
 	if allowsRest {
 		out = append(out, Map{"action": "Allow"})
 	}
-	// No rule may follow one without a match.
+	// A rule without a match applies to all requests, so no rule may follow it.
 	if last := slices.IndexFunc(out, func(rule Map) bool { return rule["match"] == nil }); last >= 0 {
 		return out[:last+1]
 	}
@@ -100,45 +101,47 @@ func pathsOf(f field) any {
 	}
 	kind := map[string]string{"": "prefix", "PathPrefix": "prefix", "Exact": "exact"}[f.at("type").text()]
 	if kind == "" {
-		f.lose(orderedRules)
+		f.markLost(ruleConditionsRemedy)
 	}
 	return []Map{{kind: cmp.Or(f.at("value").text(), "/")}}
 }
 
-// issuerOf returns the issuer of the provider that a rule names. If there is none, it loses the field.
+// issuerOf returns the issuer of the JWT provider that a rule names. If the provider does not exist, it marks the field
+// as lost.
 func issuerOf(token field) string {
 	for _, p := range mapsIn(valueAt(token.root().value, "jwt", "providers")) {
 		if text(p["name"]) == token.at("provider").peek() {
 			return text(p["issuer"])
 		}
 	}
-	token.lose("the policy has no such provider. Correct its name")
+	token.markLost("the policy has no such provider. Correct its name")
 	return ""
 }
 
-// expressible loses the rules that allow by conditions which an AccessPolicy lacks, and returns the others. Without
-// such a rule, nobody new is admitted. If nobody at all would be, they stay, so that the targets are marked for review.
-func expressible(rules []field, allowsRest bool) []field {
+// expressibleRules drops the Allow rules whose conditions an AccessPolicy cannot express, marks them as lost, and
+// returns the remaining rules. Dropping an Allow rule never allows more requests. If no request would be allowed any
+// more, it keeps all rules, so that the targets are marked for review.
+func expressibleRules(rules []field, allowsRest bool) []field {
 	isForeign := func(rule field) bool {
-		return allows(rule) && (valueAt(rule.value, "cel") != nil ||
+		return isAllowRule(rule) && (valueAt(rule.value, "cel") != nil ||
 			valueAt(rule.value, "principal", "clientIPGeoLocations") != nil ||
 			valueAt(rule.value, "operation", "path", "invert") == true ||
 			valueAt(rule.value, "operation", "path", "type") == "RegularExpression")
 	}
 	rest := slices.DeleteFunc(slices.Clone(rules), isForeign)
-	if !allowsRest && !slices.ContainsFunc(rest, allows) {
+	if !allowsRest && !slices.ContainsFunc(rest, isAllowRule) {
 		return rules
 	}
 	for _, rule := range rules {
 		if isForeign(rule) {
-			rule.forgo("it admits nobody: " + orderedRules)
+			rule.markLostNoDeny("it admits nobody: " + ruleConditionsRemedy)
 		}
 	}
 	return rest
 }
 
-// rangesOf returns the addresses that a rule matches, which are all if it names none.
-func rangesOf(f field) (ranges netipx.IPSetBuilder) {
+// ipRangesOf returns the IP ranges that a rule matches. A rule without CIDRs matches all addresses.
+func ipRangesOf(f field) (ranges netipx.IPSetBuilder) {
 	if !f.isSet() {
 		ranges.Complement()
 	}
@@ -146,22 +149,22 @@ func rangesOf(f field) (ranges netipx.IPSetBuilder) {
 		if prefix, err := netip.ParsePrefix(cidr); err == nil {
 			ranges.AddPrefix(prefix.Masked())
 		} else {
-			f.lose(cidr + " is no range of addresses")
+			f.markLost(cidr + " is no range of addresses")
 		}
 	}
 	return ranges
 }
 
-func setOf(b *netipx.IPSetBuilder) *netipx.IPSet {
+func buildIPSet(b *netipx.IPSetBuilder) *netipx.IPSet {
 	set, _ := b.IPSet() // only invalid prefixes cause errors
 	return set
 }
 
-// addresses returns the shorter of the two lists that describe a set of allowed addresses.
-func addresses(allowed *netipx.IPSetBuilder) Map {
-	allow := setOf(allowed).Prefixes()
+// addressesSpec describes a set of allowed addresses as an allow list or a deny list, whichever is shorter.
+func addressesSpec(allowed *netipx.IPSetBuilder) Map {
+	allow := buildIPSet(allowed).Prefixes()
 	allowed.Complement()
-	deny := setOf(allowed).Prefixes()
+	deny := buildIPSet(allowed).Prefixes()
 	switch {
 	case len(deny) == 0:
 		return nil
@@ -177,14 +180,14 @@ func claimsOf(token field) (claims []Map) {
 		claim.at("valueType").take()
 		claims = append(claims, Map{"name": claim.at("name").text(), "anyOf": claim.at("values").texts()})
 		if slices.Contains([]string{"scope", "scp"}, claim.at("name").peek()) {
-			claim.different("this claim is split at spaces")
+			claim.markDifferent("this claim is split at spaces")
 		}
 	}
 	for _, scope := range token.at("scopes").texts() {
 		claims = append(claims, Map{"name": "scope", "anyOf": []string{scope}})
 	}
 	if claims == nil {
-		token.lose(orderedRules)
+		token.markLost(ruleConditionsRemedy)
 	}
 	return claims
 }

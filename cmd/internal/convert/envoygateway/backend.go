@@ -16,37 +16,37 @@ const (
 	experimentalAPI   = experimentalGroup + "/v1alpha1"
 )
 
-// backend is what the output sends requests to. A Backend becomes the Service that its hostname names, an XBackend for
-// any other hostname, or a Service without a selector for addresses.
+// backend is a destination of requests in the output. An Envoy Gateway Backend becomes a Service if its hostname is the
+// Service's DNS name, an XBackend if it has any other hostname, or a Service without a selector if it has IP addresses.
 type backend struct {
 	ref
-	group      string
-	port       any
-	hostname   string         // "" unless it was given by its hostname
-	external   Map            // the spec of an XBackend, which each namespace that uses it gets; nil for other kinds
-	notes      *convert.Notes // about what the XBackend comes from
-	needsH2C   bool           // the Backend asked for HTTP/2, which only the owner of the Service can declare
-	secure     bool           // a Backend asked for TLS
-	unverified bool           // it is reached with TLS, but its certificate is not checked
+	group        string
+	port         any
+	hostname     string         // empty unless the backend was specified by hostname
+	xBackendSpec Map            // copied into each namespace that uses the XBackend; nil for other kinds
+	notes        *convert.Notes // notes of the object that the XBackend is converted from
+	needsH2C     bool           // the Backend asks for HTTP/2, which only the Service's owner can declare
+	usesTLS      bool           // the Backend asks for TLS
+	skipsVerify  bool           // TLS is used without verifying the certificate
 }
 
-// backendOf returns what a reference names, or nil if that is a Backend which is not converted.
+// backendOf resolves a backend reference. It returns nil if the reference names a Backend that is not converted.
 func (c *converter) backendOf(reference Map, namespace string) *backend {
-	target := referent(reference, "Service", namespace)
+	target := parseRef(reference, "Service", namespace)
 	if target.kind == "Backend" {
 		return c.backend(target)
 	}
 	return &backend{ref: target, group: text(reference["group"]), port: reference["port"]}
 }
 
-// backend converts a Backend once. It returns nil if that fails.
+// backend converts a Backend and caches the result. It returns nil if the conversion fails.
 func (c *converter) backend(target ref) *backend {
 	b, known := c.backends[target]
 	o, found := c.get(target)
 	if known || !found || target.kind != "Backend" {
 		return b
 	}
-	spec := c.read(o)
+	spec := c.readSpec(o)
 	spec.at("type").ignore("Endpoints")
 	endpoints, http2 := spec.at("endpoints").items(), false
 	for _, protocol := range spec.at("appProtocols").texts() {
@@ -58,21 +58,21 @@ func (c *converter) backend(target ref) *backend {
 		validation = c.backendTLS(spec, endpoints)
 	}
 	var write func() *backend
-	if !spec.complete {
-		spec.at("endpoints").needless("the Backend is not converted")
+	if !spec.lossless {
+		spec.at("endpoints").markNoEffect("the Backend is not converted")
 	} else if len(endpoints) == 1 && endpoints[0].at("fqdn").isSet() {
 		fqdn := endpoints[0].at("fqdn")
-		named := backendAt(fqdn.at("hostname"), fqdn.at("port").take(), http2, validation)
+		named := backendForHostname(fqdn.at("hostname"), fqdn.at("port").take(), http2, validation)
 		write = func() *backend { return named }
 	} else {
-		write = c.addressed(spec.at("endpoints"), http2, validation)
+		write = c.prepareIPBackend(spec.at("endpoints"), http2, validation)
 	}
-	spec.loseRest()
-	if spec.complete && write != nil {
+	spec.markRestLost()
+	if spec.lossless && write != nil {
 		b = write()
 	}
 	if b != nil {
-		b.secure = validation != nil || unverified != nil
+		b.usesTLS = validation != nil || unverified != nil
 	}
 	if b != nil && unverified != nil {
 		c.skipVerification(spec.at("tls"), b, unverified)
@@ -81,12 +81,13 @@ func (c *converter) backend(target ref) *backend {
 	return b
 }
 
-// validationOf returns the validation of the BackendTLSPolicy for a Backend or a Service, nil if it has none.
-func (c *converter) validationOf(backend ref) Map {
+// tlsValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if there is
+// none.
+func (c *converter) tlsValidationOf(backend ref) Map {
 	for _, policy := range c.in.All(convert.GatewayGroup, "BackendTLSPolicy") {
-		for _, target := range mapsIn(nested(policy, "spec", "targetRefs")) {
-			if referent(target, "", policy.GetNamespace()).at("") == backend {
-				validation, _ := nested(policy, "spec", "validation").(Map)
+		for _, target := range mapsIn(fieldAt(policy, "spec", "targetRefs")) {
+			if parseRef(target, "", policy.GetNamespace()).withSection("") == backend {
+				validation, _ := fieldAt(policy, "spec", "validation").(Map)
 				return validation
 			}
 		}
@@ -94,47 +95,48 @@ func (c *converter) validationOf(backend ref) Map {
 	return nil
 }
 
-// backendTLS returns the validation of a Backend's certificate, nil if it speaks no TLS.
+// backendTLS returns the settings for validating a Backend's certificate, or nil if the Backend does not use TLS.
 func (c *converter) backendTLS(spec field, endpoints []field) (validation Map) {
-	validation = c.validationOf(refTo(spec.object))
+	validation = c.tlsValidationOf(refTo(spec.object))
 	tls := spec.at("tls")
 	if !tls.isSet() {
 		return validation
 	}
-	validation = merged(validation, compact(Map{"caCertificateRefs": tls.at("caCertificateRefs").take(),
+	validation = mergeMaps(validation, compact(Map{"caCertificateRefs": tls.at("caCertificateRefs").take(),
 		"wellKnownCACertificates": tls.at("wellKnownCACertificates").text(), "hostname": tls.at("sni").text()}))
 	switch {
 	case tls.at("insecureSkipVerify").isSet():
-		tls.lose("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, and convert " +
-			"again")
+		tls.markLost("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, " +
+			"and convert again")
 	case validation["hostname"] != nil:
 	case len(endpoints) == 1 && endpoints[0].at("fqdn").isSet():
 		validation["hostname"] = hostnameIn(endpoints[0].at("fqdn.hostname"))
 		if tls.at("autoSNIFromEndpointHostname").take() != true {
-			tls.different("the backend is asked for a certificate for its own hostname, not for the request's Host")
+			tls.markDifferent("the backend is asked for a certificate for its own hostname, not for the request's Host")
 		}
 	default:
-		tls.lose("a backend's certificate is verified for a hostname. Set sni, and convert again")
+		tls.markLost("a backend's certificate is verified for a hostname. Set sni, and convert again")
 	}
 	return validation
 }
 
 func hostnameIn(f field) string { return strings.TrimSuffix(strings.ToLower(f.peek()), ".") }
 
-// serviceName matches the DNS name of a Service, and captures its name and its namespace.
-var serviceName = regexp.MustCompile(`^([-a-z0-9]+)\.([-a-z0-9]+)\.svc(?:\.cluster\.local)?$`)
+// serviceDNSName matches the DNS name of a Service, and captures its name and its namespace.
+var serviceDNSName = regexp.MustCompile(`^([-a-z0-9]+)\.([-a-z0-9]+)\.svc(?:\.cluster\.local)?$`)
 
-// backendAt returns the backend for the hostname in a field. If there can be none, it loses the field and returns nil.
-func backendAt(f field, port any, http2 bool, validation Map) *backend {
+// backendForHostname returns the backend for the hostname in f. If the hostname cannot be converted, it marks the field
+// as lost and returns nil.
+func backendForHostname(f field, port any, http2 bool, validation Map) *backend {
 	hostname := hostnameIn(f)
 	f.take()
-	if m := serviceName.FindStringSubmatch(hostname); m != nil {
-		if validation != nil { // a BackendTLSPolicy for the Service would change the old gateway too
-			f.fail("TLS to a Service of the cluster needs a BackendTLSPolicy for that Service. Create one, and name " +
-				"the Service in place of the Backend")
+	if m := serviceDNSName.FindStringSubmatch(hostname); m != nil {
+		if validation != nil { // A BackendTLSPolicy for the Service would affect the old gateway too.
+			f.forceMarkLost("TLS to a Service of the cluster needs a BackendTLSPolicy for that Service. " +
+				"Create one, and name the Service in place of the Backend")
 			return nil
 		}
-		f.different("it stands for the Service, which must have this port and must not be an ExternalName. " +
+		f.markDifferent("it stands for the Service, which must have this port and must not be an ExternalName. " +
 			"Requests go to its pods, and follow its appProtocol and BackendTLSPolicy")
 		return &backend{ref: ref{kind: "Service", namespace: m[2], name: m[1]}, port: port, hostname: hostname,
 			needsH2C: http2}
@@ -146,15 +148,16 @@ func backendAt(f field, port any, http2 bool, validation Map) *backend {
 	if http2 {
 		spec["protocol"] = map[bool]string{false: "H2C", true: "HTTP2"}[validation != nil]
 	}
-	if !f.check("XBackend", spec) {
+	if !f.validate("XBackend", spec) {
 		return nil
 	}
 	return &backend{ref: ref{kind: "XBackend", namespace: f.object.GetNamespace(), name: f.object.GetName()},
-		group: experimentalGroup, hostname: hostname, external: spec, notes: f.notes}
+		group: experimentalGroup, hostname: hostname, xBackendSpec: spec, notes: f.notes}
 }
 
-// addressed returns the function that adds a Service and its EndpointSlices, nil if the endpoints are no addresses.
-func (c *converter) addressed(f field, http2 bool, validation Map) func() *backend {
+// prepareIPBackend returns a function that adds a Service and its EndpointSlices to the output. It returns nil if the
+// endpoints are not IP addresses.
+func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func() *backend {
 	type slice struct {
 		family string
 		port   int
@@ -166,7 +169,7 @@ func (c *converter) addressed(f field, http2 bool, validation Map) func() *backe
 		if err != nil {
 			break
 		}
-		s := slice{map[bool]string{true: "IPv4", false: "IPv6"}[ip.Is4()], number(e.at("ip.port").text())}
+		s := slice{map[bool]string{true: "IPv4", false: "IPv6"}[ip.Is4()], atoi(e.at("ip.port").text())}
 		if endpoints[s] == nil {
 			order = append(order, s)
 		}
@@ -174,7 +177,8 @@ func (c *converter) addressed(f field, http2 bool, validation Map) func() *backe
 			"zone": e.at("zone").text()}))
 	}
 	if order == nil {
-		f.fail("a backend is one hostname, or addresses. Give each hostname its own, and weigh them in the rule")
+		f.forceMarkLost("a backend is one hostname, or addresses. Give each hostname its own, " +
+			"and weigh them in the rule")
 		return nil
 	}
 	return func() *backend {
@@ -183,7 +187,7 @@ func (c *converter) addressed(f field, http2 bool, validation Map) func() *backe
 		ports := func(port int) []Map {
 			out := []Map{compact(Map{"port": port, "appProtocol": map[bool]string{true: "kubernetes.io/h2c"}[http2]})}
 			out[0]["name"] = ""
-			if c.getsUDP(refTo(f.object)) {
+			if c.isUsedByUDPRoute(refTo(f.object)) {
 				out[0]["name"], out = "tcp", append(out, Map{"name": "udp", "port": port, "protocol": "UDP"})
 			}
 			return out
@@ -205,12 +209,12 @@ func (c *converter) addressed(f field, http2 bool, validation Map) func() *backe
 	}
 }
 
-// getsUDP reports whether a UDPRoute names a Backend.
-func (c *converter) getsUDP(target ref) bool {
+// isUsedByUDPRoute reports whether any UDPRoute refers to the Backend.
+func (c *converter) isUsedByUDPRoute(target ref) bool {
 	for _, o := range c.in.All(convert.GatewayGroup, "UDPRoute") {
-		for _, rule := range mapsIn(nested(o, "spec", "rules")) {
+		for _, rule := range mapsIn(fieldAt(o, "spec", "rules")) {
 			if slices.ContainsFunc(mapsIn(rule["backendRefs"]), func(reference Map) bool {
-				return referent(reference, "Service", o.GetNamespace()) == target
+				return parseRef(reference, "Service", o.GetNamespace()) == target
 			}) {
 				return true
 			}

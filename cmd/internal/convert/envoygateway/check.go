@@ -13,53 +13,55 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/translation"
 )
 
-// trial names the objects of the smallest installation, in which a converted setting is tried.
-const trial = "converted"
+// trialName is the name of all objects in a trial compilation, which validates a converted setting in a minimal
+// configuration.
+const trialName = "converted"
 
-// trialServer returns a reference that stands in for a server, which a trial does not have.
-func trialServer() Map { return Map{"name": trial, "port": 80} }
+// placeholderServer returns a backend reference that replaces the real server in a trial compilation.
+func placeholderServer() Map { return Map{"name": trialName, "port": 80} }
 
-// check loses the field if Fleetgate would refuse what it became, and reports whether it would not. spec is that of
-// an object without its targets or, for the kind HTTPRoute, a part of a rule.
-func (f field) check(kind string, spec Map) bool {
-	reasons := f.trials.refusals(kind, spec)
+// validate reports whether Fleetgate accepts spec, the converted form of the field. If not, it marks the field as lost.
+// spec is an object's spec without targets or, if kind is HTTPRoute, a part of a rule.
+func (f field) validate(kind string, spec Map) bool {
+	reasons := f.trialCache.errorsFor(kind, spec)
 	for _, reason := range reasons {
-		f.fail(reason)
+		f.forceMarkLost(reason)
 	}
 	return len(reasons) == 0
 }
 
-// keepValid removes the fields of a spec that Fleetgate would refuse, so that one does not cost the others. It loses
-// their sources.
-func (r *reader) keepValid(kind string, spec Map, source func(name string) field) {
-	if len(spec) == 0 || r.trials.refusals(kind, spec) == nil {
+// dropInvalid removes the fields of spec that Fleetgate would reject, so that one invalid field does not invalidate the
+// whole spec. It marks the source of each removed field as lost.
+func (r *fieldTracker) dropInvalid(kind string, spec Map, source func(name string) field) {
+	if len(spec) == 0 || r.trialCache.errorsFor(kind, spec) == nil {
 		return
 	}
 	valid := Map{}
 	for _, name := range slices.Sorted(maps.Keys(spec)) {
 		valid[name] = spec[name]
-		if !source(name).check(kind, valid) {
+		if !source(name).validate(kind, valid) {
 			delete(valid, name)
 			delete(spec, name)
 		}
 	}
 }
 
-// trials caches why Fleetgate refuses specs, since many objects of a cluster have the same.
-type trials map[string][]string
+// trialCache caches the errors of trial compilations, since many objects in a cluster have the same spec.
+type trialCache map[string][]string
 
-func (t trials) refusals(kind string, spec Map) []string {
-	k := kind + key(spec)
+func (t trialCache) errorsFor(kind string, spec Map) []string {
+	k := kind + jsonKey(spec)
 	if _, known := t[k]; !known {
-		t[k] = try(kind, spec)
+		t[k] = trialCompile(kind, spec)
 	}
 	return t[k]
 }
 
-// try returns why an API server or the compiler would refuse a spec. The compiler has rules that no schema shows.
-func try(kind string, spec Map) (reasons []string) {
+// trialCompile returns the reasons why an API server or the compiler would reject spec. The compiler enforces rules
+// that are not in any schema.
+func trialCompile(kind string, spec Map) (reasons []string) {
 	out, err := translation.Statuses(gitops.Files{"trial.yaml": {Data: trialManifests(kind, spec)}}, translation.Config{
-		Cluster: trial, ControllerNames: []string{convert.ControllerName}, ListenAddress: "0.0.0.0",
+		Cluster: trialName, ControllerNames: []string{convert.ControllerName}, ListenAddress: "0.0.0.0",
 		Assume: []string{"Service/*/*", "Secret/*/*", "ConfigMap/*/*"}})
 	if err != nil {
 		return []string{fmt.Sprintf("its %s cannot be compiled: %v", kind, err)}
@@ -72,7 +74,8 @@ func try(kind string, spec Map) (reasons []string) {
 	}
 	out.EachRef(func(object api.Ref, _ string, conditions []api.Condition) {
 		bad := api.FirstBad(conditions)
-		// The installation decides whether there is a rate limit service. A policy says more than what it closes.
+		// Ignore NoRateLimitService, which depends on the installation. Prefer the policy's own condition, which says
+		// more than the conditions of the routes that fail closed.
 		if bad != nil && bad.Reason != "NoRateLimitService" && (reasons == nil || object.Kind == kind) {
 			reasons = []string{fmt.Sprintf("Fleetgate would refuse its %s: %s", kind, bad.Message)}
 		}
@@ -80,33 +83,35 @@ func try(kind string, spec Map) (reasons []string) {
 	return reasons
 }
 
-// trialManifests returns a class, a Gateway and a route that use a spec.
+// trialManifests returns a GatewayClass, a Gateway and a route that use spec.
 func trialManifests(kind string, spec Map) []byte {
-	class, rule := Map{"controllerName": convert.ControllerName}, Map{"backendRefs": []Map{trialServer()}}
-	version := convert.Fleetgate
+	class, rule := Map{"controllerName": convert.ControllerName}, Map{"backendRefs": []Map{placeholderServer()}}
+	version := convert.FleetgateAPI
 	switch kind {
 	case "EnvoyFleet":
 		class["parametersRef"] = Map{"group": convert.FleetgateGroup, "kind": kind, "namespace": "default",
-			"name": trial}
+			"name": trialName}
 	case "RouteFilter":
-		addFilter(rule, convert.ExtensionRef(kind, trial))
+		addFilter(rule, convert.ExtensionRef(kind, trialName))
 	case "XBackend":
-		version, rule["backendRefs"] = experimentalAPI, []Map{{"group": experimentalGroup, "kind": kind, "name": trial}}
+		version, rule["backendRefs"] = experimentalAPI,
+			[]Map{{"group": experimentalGroup, "kind": kind, "name": trialName}}
 	case "XTelemetryPolicy":
-		version, spec = experimentalAPI, merged(spec, Map{"targetRefs": []Map{convert.Target("Gateway", trial, "")}})
+		version, spec = experimentalAPI,
+			mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("Gateway", trialName, "")}})
 	case "HTTPRoute":
-		rule = merged(rule, spec)
+		rule = mergeMaps(rule, spec)
 	default:
-		spec = merged(spec, Map{"targetRefs": []Map{convert.Target("HTTPRoute", trial, "")}})
+		spec = mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("HTTPRoute", trialName, "")}})
 	}
 	var out []byte
 	add := func(version, kind, namespace string, spec Map) {
-		out = fmt.Appendf(out, "---\n%s\n", key(convert.New(version, kind, namespace, trial, spec)))
+		out = fmt.Appendf(out, "---\n%s\n", jsonKey(convert.New(version, kind, namespace, trialName, spec)))
 	}
 	add(convert.GatewayAPI, "GatewayClass", "", class)
-	add(convert.GatewayAPI, "Gateway", "default", Map{"gatewayClassName": trial,
+	add(convert.GatewayAPI, "Gateway", "default", Map{"gatewayClassName": trialName,
 		"listeners": []Map{{"name": "http", "protocol": "HTTP", "port": 80}}})
-	add(convert.GatewayAPI, "HTTPRoute", "default", Map{"parentRefs": []Map{{"name": trial}}, "rules": []Map{rule}})
+	add(convert.GatewayAPI, "HTTPRoute", "default", Map{"parentRefs": []Map{{"name": trialName}}, "rules": []Map{rule}})
 	if kind != "HTTPRoute" {
 		add(version, kind, "default", spec)
 	}

@@ -10,82 +10,86 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// client is a converted ClientTrafficPolicy.
-type client struct {
-	*reader
-	fleet           Map    // fields of an EnvoyFleet
-	validation      Map    // validation of client certificates, for tls.frontend of the Gateway; nil = none
-	requestHeaders  Map    // a RequestHeaderModifier for the rules; nil = none
-	responseHeaders Map    // a ResponseHeaderModifier for the rules; nil = none
-	blind           string // why the addresses of clients are not known, "" if they are
+// clientPolicy is a converted ClientTrafficPolicy.
+type clientPolicy struct {
+	*fieldTracker
+	fleet            Map    // fields of an EnvoyFleet
+	validation       Map    // client certificate validation for the Gateway's tls.frontend, or nil
+	requestHeaders   Map    // a RequestHeaderModifier for the rules, or nil
+	responseHeaders  Map    // a ResponseHeaderModifier for the rules, or nil
+	noClientIPReason string // why client IP addresses are unknown, or "" if they are known
 }
 
-func (c *converter) convertClient(o convert.Object) (*client, field) {
-	spec := c.read(o, "spec.tls.clientValidation", "spec.tls.minVersion", "spec.tls.ciphers", "spec.clientIPDetection",
-		"spec.headers.earlyRequestHeaders", "spec.path")
+func (c *converter) convertClient(o convert.Object) (*clientPolicy, field) {
+	spec := c.readSpec(o, "spec.tls.clientValidation", "spec.tls.minVersion", "spec.tls.ciphers",
+		"spec.clientIPDetection", "spec.headers.earlyRequestHeaders", "spec.path")
 	keepalive, timeout, forwarded := spec.at("tcpKeepalive"), spec.at("timeout.http"),
 		spec.at("clientIPDetection.xForwardedFor")
 	fleet := compact(Map{"tls": tlsSettings(spec.at("tls")), "proxyProtocol": proxyProtocol(spec),
 		"http3": spec.at("http3").take(), "connectionLimit": spec.at("connection.connectionLimit.value").take(),
 		"forwardClientCertificate": forwardedCertificate(spec.at("headers.xForwardedClientCert")),
-		"headers": orNil(Map{
+		"headers": compactOrNil(Map{
 			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").text()}),
-		"path": orNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").text(),
+		"path": compactOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").text(),
 			"disableMergeSlashes": spec.at("path.disableMergeSlashes").take()}),
-		"clientIPDetection": orNil(Map{"xForwardedFor": orNil(Map{"trustedCIDRs": forwarded.at("trustedCIDRs").texts(),
-			"numTrustedHops": unlessZero(forwarded.at("numTrustedHops").take())})}),
-		"tcpKeepalive": orNil(Map{"probes": keepalive.at("probes").take(),
+		"clientIPDetection": compactOrNil(Map{"xForwardedFor": compactOrNil(Map{"trustedCIDRs": forwarded.at("trustedCIDRs").texts(),
+			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").take())})}),
+		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").take(),
 			"idleSeconds": keepalive.at("idleTime").seconds(), "intervalSeconds": keepalive.at("interval").seconds()}),
-		"clientTimeouts": orNil(Map{"request": timeout.at("requestReceivedTimeout").text(),
+		"clientTimeouts": compactOrNil(Map{"request": timeout.at("requestReceivedTimeout").text(),
 			"requestHeaders":   timeout.at("requestHeadersReceivedTimeout").text(),
 			"idle":             timeout.at("idleTimeout").text(),
 			"streamIdle":       timeout.at("streamIdleTimeout").text(),
 			"maxConnectionAge": spec.at("connection.connectionLimit.maxConnectionDuration").text()})})
-	keepalive.different(keepaliveDefaults)
-	spec.at("connection.connectionLimit.value").different("it limits all listeners of an Envoy together")
+	keepalive.markDifferent(keepaliveDefaultsNote)
+	spec.at("connection.connectionLimit.value").markDifferent("it limits all listeners of an Envoy together")
 	spec.at("connection.maxAcceptPerSocketEvent").ignore("1")
-	spec.at("headers.disableRateLimitHeaders").needless("there are no such headers")
-	spec.at("grpc.enableWeb").lose("set grpcWeb in a TrafficPolicy")
-	spec.tune(clientTuning)
+	spec.at("headers.disableRateLimitHeaders").markNoEffect("there are no such headers")
+	spec.at("grpc.enableWeb").markLost("set grpcWeb in a TrafficPolicy")
+	spec.reportTuning(clientTuning)
 	if fleet["http3"] != nil && valueAt(fleet, "tls", "maxVersion") == "1.2" {
 		delete(fleet, "http3")
-		spec.at("http3").lose("QUIC needs TLS 1.3, so clients use TCP. Remove tls.maxVersion")
+		spec.at("http3").markLost("QUIC needs TLS 1.3, so clients use TCP. Remove tls.maxVersion")
 	}
-	spec.keepValid("EnvoyFleet", fleet, spec.source)
+	spec.dropInvalid("EnvoyFleet", fleet, spec.sourceField)
 	early, late := spec.at("headers.earlyRequestHeaders"), spec.at("headers.lateResponseHeaders")
-	out := &client{reader: spec.reader, fleet: fleet, validation: clientValidation(spec.at("tls.clientValidation")),
+	out := &clientPolicy{fieldTracker: spec.fieldTracker, fleet: fleet,
+		validation:     clientValidation(spec.at("tls.clientValidation")),
 		requestHeaders: headerModifier(early, envoy.Request), responseHeaders: headerModifier(late, envoy.Response),
-		blind: forgoDetection(spec.at("clientIPDetection"))}
-	early.different("each rule gets a RequestHeaderModifier, in which its own change of the same header wins. A " +
+		noClientIPReason: skipIPDetection(spec.at("clientIPDetection"))}
+	early.markDifferent("each rule gets a RequestHeaderModifier, in which its own change of the same header wins. A " +
 		"rule that is added later needs it too")
-	late.different("each rule gets a ResponseHeaderModifier. Responses that no rule handles lack the headers")
+	late.markDifferent("each rule gets a ResponseHeaderModifier. Responses that no rule handles lack the headers")
 	return out, spec
 }
 
-// denialOn returns why a listener must deny requests, "" if none of the lost fields restricts access to it.
-func (p *client) denialOn(l *listener) string {
-	for _, path := range slices.Sorted(maps.Keys(p.losses)) {
-		if ofTLS := isWithin(path, "spec.tls"); path == "spec" || ofTLS && l.concerns("tls") || !ofTLS && l.isHTTP() {
-			return p.losses[path]
+// denyReasonFor returns why a listener must deny requests, or "" if no lost field restricts access to the listener.
+func (p *clientPolicy) denyReasonFor(l *listener) string {
+	for _, path := range slices.Sorted(maps.Keys(p.lostRestrictions)) {
+		if ofTLS := isWithin(path, "spec.tls"); path == "spec" || ofTLS && l.isAffectedBy("tls") ||
+			!ofTLS && l.isHTTP() {
+			return p.lostRestrictions[path]
 		}
 	}
 	return ""
 }
 
-// forgoDetection loses the ways to find a client's address that Fleetgate lacks. It returns why that is then unknown.
-func forgoDetection(f field) (blind string) {
+// skipIPDetection marks the client IP detection methods that Fleetgate lacks as lost. If the client's address is
+// unknown as a result, it returns the reason.
+func skipIPDetection(f field) (noClientIPReason string) {
 	f.at("directSourceIP").take()
-	f.at("xForwardedFor.disableXForwardedForAppend").forgo("backends always get the address of the peer too")
+	f.at("xForwardedFor.disableXForwardedForAppend").markLostNoDeny("backends always get the address of the peer too")
 	header := f.at("customHeader")
-	if !header.isSet() || header.at("failClosed").isSet() { // that refuses requests, so losing it denies
-		header.lose(remedyFor(header.path))
+	// failClosed restricts access, so losing it must deny requests.
+	if !header.isSet() || header.at("failClosed").isSet() {
+		header.markLost(remedyFor(header.path))
 		return ""
 	}
-	header.forgo(remedyFor(header.path))
+	header.markLostNoDeny(remedyFor(header.path))
 	return header.path + " of " + f.object.String() + " is not converted"
 }
 
-func unlessZero(number any) any {
+func nilIfZero(number any) any {
 	if text(number) == "0" {
 		return nil
 	}
@@ -111,9 +115,9 @@ func forwardedCertificate(f field) Map {
 		return nil
 	case "SanitizeSet":
 	case "AppendForward":
-		f.at("mode").different("a client's own header is removed")
+		f.at("mode").markDifferent("a client's own header is removed")
 	default:
-		f.lose("a client's own header is always removed. Use the mode SanitizeSet")
+		f.markLost("a client's own header is always removed. Use the mode SanitizeSet")
 		return nil
 	}
 	return compact(Map{"details": f.at("certDetailsToAdd").texts()})

@@ -11,46 +11,47 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// The schema of an HTTPRoute allows no more.
-const maxRules, maxMatchesOfRule, maxMatchesOfRoute = 16, 64, 128
+// Limits of the HTTPRoute schema.
+const maxRules, maxMatchesPerRule, maxMatchesPerRoute = 16, 64, 128
 
-// part is some matches of a rule, with the limits that count their requests. An AccessPolicy counts all requests of a
-// rule, so a rule becomes one for each part.
-type part struct {
+// rulePart is a subset of a rule's matches, together with the rate limits that apply to them. An AccessPolicy counts
+// all requests of a rule, so each part becomes a separate rule.
+type rulePart struct {
 	matches []match
 	limits  []limit
 }
 
-// divide returns the parts of a rule on some listeners. If it cannot be divided, it returns why.
-func (w ruleWriter) divide(index int, limits []limit, listeners []*listener) (parts []part, obstacle string) {
+// splitRule splits a rule into parts by its rate limits on the given listeners. If the rule cannot be split, it returns
+// the reason.
+func (w ruleWriter) splitRule(index int, limits []limit, listeners []*listener) (parts []rulePart, obstacle string) {
 	selectors := selectorsOf(limits)
-	if selectors == nil || w.route.isStream() {
-		return []part{{limits: limits}}, ""
+	if selectors == nil || w.route.isL4() {
+		return []rulePart{{limits: limits}}, ""
 	}
-	obstacle = w.obstacleToSelectors(selectors, listeners)
+	obstacle = w.selectorProblem(selectors, listeners)
 	if obstacle != "" {
 		return nil, obstacle
 	}
 	rules := mapsIn(w.route.spec["rules"])
-	var rule Map // a route without rules has one by default
+	var rule Map // A route without rules has one default rule.
 	if index < len(rules) {
 		rule = rules[index]
 	}
 	for _, whole := range matchesOf(rule) {
-		pieces, ok := piecesOf(whole, selectors)
+		pieces, ok := splitMatch(whole, selectors)
 		if !ok {
 			return nil, "no match can select them"
 		}
 		for _, piece := range pieces {
-			if piece.Path != whole.Path && mentions(rule, "replacePrefixMatch") {
+			if piece.Path != whole.Path && mentionsName(rule, "replacePrefixMatch") {
 				return nil, "a longer prefix would change its rewrite"
 			}
-			reached, rival := w.rivalOf(index, whole, piece, listeners)
+			reached, rival := w.findRivalRoute(index, whole, piece, listeners)
 			if rival != "" {
 				return nil, "a rule for them would take requests from " + rival
 			}
 			if reached {
-				parts = addPiece(parts, piece, limitsOf(piece, limits))
+				parts = addMatchToParts(parts, piece, limitsFor(piece, limits))
 			}
 		}
 	}
@@ -59,19 +60,20 @@ func (w ruleWriter) divide(index int, limits []limit, listeners []*listener) (pa
 
 func selectorsOf(limits []limit) (all []match) {
 	for _, l := range limits {
-		all = append(all, l.Selects...)
+		all = append(all, l.Selectors...)
 	}
 	return all
 }
 
-// obstacleToSelectors returns why the rules of the route cannot match on what limits select, "" if they can.
-func (w ruleWriter) obstacleToSelectors(selectors []match, listeners []*listener) string {
+// selectorProblem returns why the route's rules cannot match on the rate limit selectors, or "" if they can.
+func (w ruleWriter) selectorProblem(selectors []match, listeners []*listener) string {
 	if w.route.GetKind() != "HTTPRoute" {
 		return "only the rules of an HTTPRoute are divided"
 	}
 	for _, selector := range selectors {
 		for _, name := range slices.Sorted(maps.Keys(selector.Headers)) {
-			if slices.ContainsFunc(listeners, func(l *listener) bool { return w.loginsUse(w.route, l, name) }) {
+			if slices.ContainsFunc(listeners,
+				func(l *listener) bool { return w.securityUsesHeader(w.route, l, name) }) {
 				return "a login may set the header " + name + " after a rule has been chosen"
 			}
 		}
@@ -79,14 +81,14 @@ func (w ruleWriter) obstacleToSelectors(selectors []match, listeners []*listener
 	return ""
 }
 
-// piecesOf returns a match, and its intersections with each combination of selectors. The narrowest piece that a
-// request has takes precedence over the others.
-func piecesOf(whole match, selectors []match) (pieces []match, ok bool) {
+// splitMatch returns the pieces of a match: the match itself, and its intersection with each combination of selectors.
+// The narrowest piece that matches a request takes precedence.
+func splitMatch(whole match, selectors []match) (pieces []match, ok bool) {
 	pieces = []match{whole}
 	for _, selector := range selectors {
 		for _, piece := range pieces {
-			switch both, relation := piece.and(selector); {
-			case relation == unknown || len(pieces) > maxMatchesOfRule:
+			switch both, relation := piece.intersect(selector); {
+			case relation == mayOverlap || len(pieces) > maxMatchesPerRule:
 				return nil, false
 			case relation == overlapping && !slices.ContainsFunc(pieces, both.equal):
 				pieces = append(pieces, both)
@@ -96,16 +98,17 @@ func piecesOf(whole match, selectors []match) (pieces []match, ok bool) {
 	return pieces, true
 }
 
-// rivalOf returns a route with a rule that wins against a whole match, but may lose against its piece; "" if there is
-// none. reached is false if another rule of the same route takes all requests of the piece anyway.
-func (w ruleWriter) rivalOf(index int, whole, piece match, listeners []*listener) (reached bool, rival string) {
+// findRivalRoute returns a route with a rule that takes precedence over the match whole, but may lose to the narrower
+// match piece. It returns "" if there is no such route. reached is false if another rule of the same route takes all
+// requests of piece anyway.
+func (w ruleWriter) findRivalRoute(index int, whole, piece match, listeners []*listener) (reached bool, rival string) {
 	if piece.equal(whole) {
 		return true, ""
 	}
-	for _, r := range w.competitors(listeners) {
+	for _, r := range w.competingRoutes(listeners) {
 		for i, rule := range mapsIn(r.spec["rules"]) {
 			for _, other := range matchesOf(rule) {
-				_, relation := piece.and(other)
+				_, relation := piece.intersect(other)
 				ordered := other.Path.Type != "RegularExpression" && whole.Path.Type != "RegularExpression"
 				switch {
 				case r == w.route && i == index || relation == disjoint:
@@ -120,16 +123,16 @@ func (w ruleWriter) rivalOf(index int, whole, piece match, listeners []*listener
 	return true, rival
 }
 
-// competitors returns the route itself, and the HTTPRoutes on some listeners that share a hostname or, like it, have
-// none. Between other routes, the hostnames decide before the matches.
-func (w ruleWriter) competitors(listeners []*listener) []*route {
+// competingRoutes returns w.route and the HTTPRoutes on the given listeners that share a hostname with it. Two routes
+// without hostnames also compete. For all other routes, hostnames determine precedence before matches do.
+func (w ruleWriter) competingRoutes(listeners []*listener) []*route {
 	all := []*route{w.route}
 	own, _ := w.route.spec["hostnames"].([]any)
 	for _, l := range listeners {
 		for _, r := range l.routes {
 			theirs, _ := r.spec["hostnames"].([]any)
 			if r != w.route && r.GetKind() == "HTTPRoute" && (len(own)+len(theirs) == 0 ||
-				slices.ContainsFunc(own, func(name any) bool { return mentions(theirs, text(name)) })) {
+				slices.ContainsFunc(own, func(name any) bool { return mentionsName(theirs, text(name)) })) {
 				all = append(all, r)
 			}
 		}
@@ -137,28 +140,29 @@ func (w ruleWriter) competitors(listeners []*listener) []*route {
 	return all
 }
 
-// limitsOf returns the limits that count the requests of a piece.
-func limitsOf(piece match, limits []limit) []limit {
-	counting := slices.DeleteFunc(slices.Clone(limits), func(l limit) bool { return !l.counts(piece) })
-	if slices.ContainsFunc(counting, func(l limit) bool { // one by a header skips the requests without it
-		return l.Local && l.Selects != nil && valueAt(l.Spec, "by", "type") != "Header" && l.Spec["match"] == nil
+// limitsFor returns the rate limits that count the requests matching piece.
+func limitsFor(piece match, limits []limit) []limit {
+	counting := slices.DeleteFunc(slices.Clone(limits), func(l limit) bool { return !l.appliesTo(piece) })
+	// A limit that counts by header skips requests without the header, so it does not replace the fallback limit.
+	if slices.ContainsFunc(counting, func(l limit) bool {
+		return l.Local && l.Selectors != nil && valueAt(l.Spec, "by", "type") != "Header" && l.Spec["match"] == nil
 	}) {
 		return slices.DeleteFunc(counting, limit.isFallback)
 	}
 	return counting
 }
 
-func addPiece(parts []part, piece match, limits []limit) []part {
-	i := slices.IndexFunc(parts, func(p part) bool { return key(p.limits) == key(limits) })
+func addMatchToParts(parts []rulePart, piece match, limits []limit) []rulePart {
+	i := slices.IndexFunc(parts, func(p rulePart) bool { return jsonKey(p.limits) == jsonKey(limits) })
 	if i < 0 {
-		return append(parts, part{[]match{piece}, limits})
+		return append(parts, rulePart{[]match{piece}, limits})
 	}
 	parts[i].matches = append(parts[i].matches, piece)
 	return parts
 }
 
-// divideAll returns the parts of each rule of a plan. A rule that cannot be divided gets none, and denies.
-func (w ruleWriter) divideAll(p *plan) (all [][]part) {
+// splitRules returns the parts of each rule in a plan. A rule that cannot be split gets no parts and denies requests.
+func (w ruleWriter) splitRules(p *routePlan) (all [][]rulePart) {
 	var listeners []*listener
 	for _, a := range p.attachments {
 		if a.listener != nil {
@@ -170,37 +174,39 @@ func (w ruleWriter) divideAll(p *plan) (all [][]part) {
 		matches += len(matchesOf(rule))
 	}
 	for i := range p.rules {
-		parts, obstacle := w.divide(i, p.rules[i].limits, listeners)
+		parts, obstacle := w.splitRule(i, p.rules[i].limits, listeners)
 		if len(parts) > 1 {
 			added := 0
 			for _, part := range parts {
 				added += len(part.matches)
 			}
-			if rules+len(parts)-1 > maxRules || added > maxMatchesOfRule || matches+added > maxMatchesOfRoute {
+			if rules+len(parts)-1 > maxRules || added > maxMatchesPerRule || matches+added > maxMatchesPerRoute {
 				parts, obstacle = nil, "the route would have too many rules or matches"
 			} else {
 				rules, matches = rules+len(parts)-1, matches+added
 			}
 		}
-		if obstacle != "" && p.rules[i].denial == "" {
-			p.rules[i].denial = fmt.Sprintf("a rate limit selects some requests of rule %d, and %s", i, obstacle)
+		if obstacle != "" && p.rules[i].denyReason == "" {
+			p.rules[i].denyReason = fmt.Sprintf("a rate limit selects some requests of rule %d, and %s", i, obstacle)
 		}
 		all = append(all, parts)
 	}
 	return all
 }
 
-// limited returns a rule for each part of a rule, with the AccessPolicies of its limits.
-func (w ruleWriter) limited(rule Map, parts []part, all []limit) (rules []Map) {
-	// Limits that count the same requests share a policy. Each is in one policy, so that its parts count together.
-	groupOf := func(l limit) string { return key([]any{l.Selects, l.isFallback() && selectorsOf(all) != nil}) }
+// rateLimitedRules returns one rule for each part of rule. Each new rule refers to the AccessPolicies that hold its
+// rate limits.
+func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []limit) (rules []Map) {
+	// Limits that count the same requests share a policy. Each limit is in exactly one policy, so that all parts of the
+	// rule share its counter.
+	groupOf := func(l limit) string { return jsonKey([]any{l.Selectors, l.isFallback() && selectorsOf(all) != nil}) }
 	for i, part := range parts {
 		copied := maps.Clone(rule)
 		if filters, ok := rule["filters"].([]any); ok {
 			copied["filters"] = slices.Clone(filters)
 		}
 		if len(parts) > 1 {
-			copied["matches"] = part.specs()
+			copied["matches"] = part.matchSpecs()
 		}
 		if name := text(rule["name"]); name != "" && i > 0 {
 			copied["name"] = fmt.Sprintf("%s-limited-%d", name, i)
@@ -211,8 +217,8 @@ func (w ruleWriter) limited(rule Map, parts []part, all []limit) (rules []Map) {
 		}
 		for _, group := range slices.Sorted(maps.Keys(groups)) {
 			spec := Map{"rateLimits": groups[group]}
-			name := w.shared("AccessPolicy", "limits", []any{group, spec}, func(name string) {
-				w.add(w.notes, convert.Fleetgate, "AccessPolicy", w.route.GetNamespace(), name, spec)
+			name := w.sharedObjectName("AccessPolicy", "limits", []any{group, spec}, func(name string) {
+				w.add(w.notes, convert.FleetgateAPI, "AccessPolicy", w.route.GetNamespace(), name, spec)
 			})
 			addFilter(copied, convert.ExtensionRef("AccessPolicy", name))
 		}
@@ -221,7 +227,7 @@ func (w ruleWriter) limited(rule Map, parts []part, all []limit) (rules []Map) {
 	return rules
 }
 
-func (p part) specs() (out []Map) {
+func (p rulePart) matchSpecs() (out []Map) {
 	for _, m := range p.matches {
 		out = append(out, m.spec())
 	}

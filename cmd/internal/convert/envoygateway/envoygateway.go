@@ -2,11 +2,12 @@
 
 // Package envoygateway converts the configuration of Envoy Gateway.
 //
-// The output is a copy of each Gateway, ListenerSet and route under another name, so that both gateways can run side by
-// side, with Fleetgate's policies in place of Envoy Gateway's.
+// The output is a renamed copy of each Gateway, ListenerSet and route, so that both gateways can run side by side.
+// Fleetgate's policies replace Envoy Gateway's policies.
 //
-// Each object is read through a field, which remembers what was read. Whatever was not is reported as not converted,
-// and denies requests if it may restrict access. So a field of a later release is never dropped silently.
+// Each object is read through the field type, which tracks the fields that were read. Any unread field is reported as
+// lost, meaning not converted. If a lost field may restrict access, the output denies requests. A field from a later
+// Envoy Gateway release is therefore never dropped silently.
 package envoygateway
 
 import (
@@ -19,18 +20,18 @@ import (
 
 const (
 	group = "gateway.envoyproxy.io"
-	// suffix ends the names of copies.
-	suffix = "fleetgate"
+	// copySuffix is appended to the names of copied objects.
+	copySuffix = "fleetgate"
 	// copyLabel marks the copies of routes, so that external-dns can tell them from the originals.
 	copyLabel = "fleetgate.io/converted-from"
 )
 
-// Map is a part of an object.
+// Map is a JSON object within a manifest.
 type Map = convert.Map
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"}
 
-// Origin converts Envoy Gateway's objects, and those of the Gateway API that it serves.
+// Origin converts Envoy Gateway's own objects and the Gateway API objects that Envoy Gateway serves.
 var Origin = convert.Origin{Name: "envoy-gateway", Kinds: kinds(), Convert: run}
 
 func kinds() []convert.Kind {
@@ -56,12 +57,12 @@ func kinds() []convert.Kind {
 	return all
 }
 
-// ref identifies an object, or with a section one of its listeners or rules.
+// ref identifies an object. If section is set, it identifies one of the object's listeners or rules.
 type ref struct{ kind, namespace, name, section string }
 
 func refTo(o convert.Object) ref { return ref{o.GetKind(), o.GetNamespace(), o.GetName(), ""} }
 
-func (r ref) at(section string) ref {
+func (r ref) withSection(section string) ref {
 	r.section = section
 	return r
 }
@@ -74,59 +75,59 @@ type converter struct {
 	options convert.Options
 	out     *convert.Result
 
-	parents   map[ref]*parent // the Gateways and ListenerSets of Envoy Gateway
-	routes    []*route
-	readers   []*reader
-	trials    trials
-	security  map[ref]*security // by target
-	traffic   map[ref]*traffic
-	clients   map[ref]*client
-	denied    map[ref]string // targets of what cannot be converted at all, with the reason
-	backends  map[ref]*backend
-	ports     convert.PortPolicies
-	externals map[string]string // the names of XBackends, by namespace and content
-	granted   map[string]bool   // what the new ReferenceGrants allow
-	filters   map[ref]*routeFilter
-	classes   map[ref]*class  // by the EnvoyProxy, or by the GatewayClass if there is none
-	added     map[ref]bool    // the objects of the output
-	names     map[string]bool // the objects in the input's namespaces that a policy may target, as ref.String
+	parents          map[ref]*parent // the Gateways and ListenerSets of Envoy Gateway
+	routes           []*route
+	trackers         []*fieldTracker
+	trialCache       trialCache
+	securityPolicies map[ref]*securityPolicy // by target
+	trafficPolicies  map[ref]*traffic
+	clientPolicies   map[ref]*clientPolicy
+	deniedTargets    map[ref]string // the reason, for each target of a policy that cannot be converted
+	backends         map[ref]*backend
+	ports            convert.PortPolicies
+	xBackendNames    map[string]string // keyed by namespace and content
+	addedGrants      map[string]bool   // references that the new ReferenceGrants allow
+	filters          map[ref]*routeFilter
+	classes          map[ref]*gatewayClass // keyed by EnvoyProxy, or by GatewayClass if there is no EnvoyProxy
+	added            map[ref]bool          // the objects of the output
+	knownTargets     map[string]bool       // input objects that a policy may target, keyed by ref.String
 }
 
 func run(in *convert.Input, o convert.Options, out *convert.Result) error {
-	c := &converter{in: in, options: o, out: out, parents: map[ref]*parent{}, denied: map[ref]string{},
-		backends: map[ref]*backend{}, filters: map[ref]*routeFilter{}, classes: map[ref]*class{},
-		added: map[ref]bool{}, names: map[string]bool{}, trials: trials{},
-		externals: map[string]string{}, granted: map[string]bool{}, ports: convert.PortPolicies{}}
+	c := &converter{in: in, options: o, out: out, parents: map[ref]*parent{}, deniedTargets: map[ref]string{},
+		backends: map[ref]*backend{}, filters: map[ref]*routeFilter{}, classes: map[ref]*gatewayClass{},
+		added: map[ref]bool{}, knownTargets: map[string]bool{}, trialCache: trialCache{},
+		xBackendNames: map[string]string{}, addedGrants: map[string]bool{}, ports: convert.PortPolicies{}}
 	parents := c.findParents()
-	if len(parents) == 0 && !c.hasOwnKinds() {
+	if len(parents) == 0 && !c.hasEnvoyGatewayObjects() {
 		return nil
 	}
 	c.findRoutes()
-	reportDefaults(out.AboutText("Envoy Gateway's defaults"))
-	c.security = attach(c, "SecurityPolicy", c.convertSecurity)
-	c.traffic = attach(c, "BackendTrafficPolicy", c.convertTraffic)
-	c.clients = attach(c, "ClientTrafficPolicy", c.convertClient)
+	reportDefaults(out.NotesForSubject("Envoy Gateway's defaults"))
+	c.securityPolicies = attachPolicies(c, "SecurityPolicy", c.convertSecurity)
+	c.trafficPolicies = attachPolicies(c, "BackendTrafficPolicy", c.convertTraffic)
+	c.clientPolicies = attachPolicies(c, "ClientTrafficPolicy", c.convertClient)
 	c.denyExtensions()
-	c.placeSecurity()
+	c.planSecurityPlacement()
 	c.writeParents(parents)
 	for i, r := range c.routes {
 		o.Progress.Step("converting routes", i, len(c.routes))
 		c.writeRoute(r)
 	}
-	for _, r := range c.readers {
+	for _, r := range c.trackers {
 		r.reportExact()
 	}
 	c.reportUnused()
 	return nil
 }
 
-func (c *converter) hasOwnKinds() bool {
+func (c *converter) hasEnvoyGatewayObjects() bool {
 	return slices.ContainsFunc(kinds(), func(k convert.Kind) bool {
 		return k.Group == group && len(c.in.All(group, k.Name)) > 0
 	})
 }
 
-// add writes an object unless the output has one of that name.
+// add adds an object to the output, unless the output already has an object with that kind and name.
 func (c *converter) add(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) {
 	if key := (ref{kind, namespace, name, ""}); !c.added[key] {
 		c.added[key] = true
@@ -134,7 +135,7 @@ func (c *converter) add(from *convert.Notes, apiVersion, kind, namespace, name s
 	}
 }
 
-// unusedName returns a name that no object of a kind has in the output, and reserves it.
+// unusedName reserves and returns a name that is unique among the output objects of a kind.
 func (c *converter) unusedName(kind, namespace string, parts ...string) string {
 	name := convert.Name(parts...)
 	for n := 2; c.added[ref{kind, namespace, name, "reserved"}]; n++ {
@@ -144,13 +145,14 @@ func (c *converter) unusedName(kind, namespace string, parts ...string) string {
 	return name
 }
 
-// reportUnused reports the objects that nothing in the input refers to. Whatever could refer to one from outside of the
-// input is reported where it is missed: a Gateway without its class denies, and so does a route without its Gateway.
+// reportUnused reports the objects that nothing in the input refers to. An object outside the input may still refer to
+// them, but its absence is reported elsewhere: a Gateway without its class denies requests, and so does a route without
+// its Gateway.
 func (c *converter) reportUnused() {
 	for _, kind := range []string{"EnvoyProxy", "HTTPRouteFilter", "Backend"} {
 		for _, o := range c.in.All(group, kind) {
-			if !c.added[refTo(o).at("used")] {
-				c.out.About(o).NoEffect("", "nothing that was converted refers to it")
+			if !c.added[refTo(o).withSection("used")] {
+				c.out.NotesFor(o).NoEffect("", "nothing that was converted refers to it")
 			}
 		}
 	}
@@ -158,12 +160,12 @@ func (c *converter) reportUnused() {
 
 // get returns one of Envoy Gateway's objects, and marks it as used.
 func (c *converter) get(r ref) (convert.Object, bool) {
-	c.added[r.at("used")] = true
+	c.added[r.withSection("used")] = true
 	return c.in.Get(group, r.kind, r.namespace, r.name)
 }
 
-// referent returns what a reference names, given the defaults of its fields.
-func referent(reference any, kind, namespace string) ref {
+// parseRef parses an object reference. kind and namespace are the defaults for omitted fields.
+func parseRef(reference any, kind, namespace string) ref {
 	m, _ := reference.(Map)
 	return ref{cmp.Or(text(m["kind"]), kind), cmp.Or(text(m["namespace"]), namespace), text(m["name"]),
 		text(m["sectionName"])}
@@ -171,7 +173,7 @@ func referent(reference any, kind, namespace string) ref {
 
 func reportDefaults(n *convert.Notes) {
 	for _, d := range [][2]string{
-		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + suffix + ". Between " +
+		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + copySuffix + ". Between " +
 			"equal matches of two routes, the copy that is created first wins"},
 		{"request timeout", "a response may take longer than 15 s, unless the rule has timeouts.request"},
 		{"X-Forwarded-For", "a client's own Forwarded, X-Real-IP and X-Forwarded-* headers are removed, unless " +
@@ -184,7 +186,7 @@ func reportDefaults(n *convert.Notes) {
 			"hour, and there is no limit of 1,024 requests or connections"},
 		{"access log", "unless an EnvoyProxy gives it a format, its JSON has other fields"},
 	} {
-		n.Usual(d[0], d[1])
+		n.DifferentDefault(d[0], d[1])
 	}
 	n.Warn("DNS", "external-dns would publish the addresses of both gateways. Before you apply the copies, give it "+
 		"--label-filter '!"+copyLabel+"'")

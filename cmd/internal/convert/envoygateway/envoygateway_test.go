@@ -171,7 +171,7 @@ func TestRulesOfAddresses(t *testing.T) {
 		}
 		spec := Map{"defaultAction": action(), "rules": rules}
 		c := &converter{out: &convert.Result{}}
-		f := c.read(convert.Object{Unstructured: convert.New("", "SecurityPolicy", "", "", spec)})
+		f := c.readSpec(convert.Object{Unstructured: convert.New("", "SecurityPolicy", "", "", spec)})
 		lists, _ := authorization(f, nil)["addresses"].(Map)
 		allow, _ := lists["allow"].([]netip.Prefix)
 		deny, _ := lists["deny"].([]netip.Prefix)
@@ -192,7 +192,7 @@ func TestRulesOfAddresses(t *testing.T) {
 func TestSlashBeforeGroup(t *testing.T) {
 	for pattern, want := range map[string]string{`^/a(/.*)$`: `^/a/(.*)$`, `^/\((?:a)[(](/.+)`: `^/\((?:a)[(]/(.+)`,
 		`^/a(/.*)?`: "", `^/a(/b|c)`: "", `^/a(/*b)`: "", `^/a(/b|/c.)`: "", `^/a(.*)`: ""} {
-		got, ok := slashBeforeGroup(pattern, 1)
+		got, ok := moveSlashBeforeGroup(pattern, 1)
 		if ok != (want != "") || ok && got != want {
 			t.Errorf("%s: got %q, %v; want %q", pattern, got, ok, want)
 		}

@@ -14,13 +14,13 @@ import (
 
 // routeFilter is a converted HTTPRouteFilter.
 type routeFilter struct {
-	name        string // name of the RouteFilter, "" = none is needed
-	backendHost bool   // the Host header becomes the hostname of the backend
-	response    Map    // a ResponseHeaderModifier, nil = none
+	name            string // name of the RouteFilter, or "" if none is needed
+	usesBackendHost bool   // the Host header is rewritten to the backend's hostname
+	responseHeaders Map    // a ResponseHeaderModifier, or nil
 }
 
-// convertFilters converts the filters of a rule, or of one of its backendRefs. A filter that cannot be converted stays
-// as it is, so that Fleetgate answers 500.
+// convertFilters converts the filters of holder, which is a rule or one of its backendRefs. A filter that cannot be
+// converted is left unchanged, so that Fleetgate responds with 500.
 func (w ruleWriter) convertFilters(holder, rule Map) {
 	filters, _ := holder["filters"].([]any)
 	delete(holder, "filters")
@@ -35,9 +35,9 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 			addFilter(holder, filter)
 			continue
 		}
-		target := referent(filter["extensionRef"], "", w.route.GetNamespace())
+		target := parseRef(filter["extensionRef"], "", w.route.GetNamespace())
 		f := w.routeFilter(target)
-		if f == nil || f.backendHost && w.hostOf(holder, rule) == "" {
+		if f == nil || f.usesBackendHost && w.backendHostname(holder, rule) == "" {
 			w.notes.NotConverted("spec.rules", target.String()+" is not in the input, or not converted for these "+
 				"backends. Its rule answers 500")
 			addFilter(holder, filter)
@@ -49,58 +49,58 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 		}
 	}
 	for _, f := range converted {
-		addResponseHeaders(holder, f.response)
-		if f.backendHost && filterOf(holder, "URLRewrite") == nil {
+		addResponseHeaders(holder, f.responseHeaders)
+		if f.usesBackendHost && filterOf(holder, "URLRewrite") == nil {
 			addFilter(holder, Map{"type": "URLRewrite", "urlRewrite": Map{}})
 		}
-		if f.backendHost {
-			filterOf(holder, "URLRewrite")["hostname"] = w.hostOf(holder, rule)
+		if f.usesBackendHost {
+			filterOf(holder, "URLRewrite")["hostname"] = w.backendHostname(holder, rule)
 		}
 	}
 }
 
-// hostOf returns the hostname of a backendRef, or of the only one of a rule; "" if it has none.
-func (w ruleWriter) hostOf(holder, rule Map) string {
+// backendHostname returns the hostname of a backendRef, or of a rule's only backendRef. It returns "" if there is none.
+func (w ruleWriter) backendHostname(holder, rule Map) string {
 	if backends := mapsIn(rule["backendRefs"]); holder["name"] == nil || holder["backendRefs"] != nil {
 		if len(backends) != 1 {
 			return ""
 		}
 		holder = backends[0]
 	}
-	if b := w.backend(referent(holder, "Service", w.route.GetNamespace())); b != nil {
+	if b := w.backend(parseRef(holder, "Service", w.route.GetNamespace())); b != nil {
 		return b.hostname
 	}
 	return ""
 }
 
-// routeFilter converts an HTTPRouteFilter once. It returns nil if that fails.
+// routeFilter converts an HTTPRouteFilter and caches the result. It returns nil if the conversion fails.
 func (c *converter) routeFilter(target ref) *routeFilter {
 	f, known := c.filters[target]
 	o, found := c.get(target)
 	if known || !found || target.kind != "HTTPRouteFilter" {
 		return f
 	}
-	spec := c.read(o)
-	f = &routeFilter{backendHost: spec.at("urlRewrite.hostname.type").peek() == "Backend"}
-	if f.backendHost {
+	spec := c.readSpec(o)
+	f = &routeFilter{usesBackendHost: spec.at("urlRewrite.hostname.type").peek() == "Backend"}
+	if f.usesBackendHost {
 		spec.at("urlRewrite.hostname").take()
-		spec.at("urlRewrite.hostname").different("the backend does not get X-Forwarded-Host")
+		spec.at("urlRewrite.hostname").markDifferent("the backend does not get X-Forwarded-Host")
 	}
 	spec.at("urlRewrite.path.type").ignore("ReplaceRegexMatch")
 	out := compact(Map{"regexRewrite": regexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})
 	if direct := spec.at("directResponse"); direct.isSet() {
-		out = Map{"directResponse": compact(merged(c.body(direct), Map{"status": direct.at("statusCode").take()}))}
-		f.response = headerModifier(direct.at("header"), envoy.Response)
+		out = Map{"directResponse": compact(mergeMaps(c.convertBody(direct), Map{"status": direct.at("statusCode").take()}))}
+		f.responseHeaders = headerModifier(direct.at("header"), envoy.Response)
 	}
 	if len(out) > 0 {
-		spec.check("RouteFilter", out)
+		spec.validate("RouteFilter", out)
 	}
-	spec.loseRest()
-	if !spec.complete {
+	spec.markRestLost()
+	if !spec.lossless {
 		f = nil
 	} else if len(out) > 0 {
 		f.name = c.unusedName("RouteFilter", o.GetNamespace(), o.GetName())
-		c.add(spec.notes, convert.Fleetgate, "RouteFilter", o.GetNamespace(), f.name, out)
+		c.add(spec.notes, convert.FleetgateAPI, "RouteFilter", o.GetNamespace(), f.name, out)
 	}
 	c.filters[target] = f
 	return f
@@ -108,32 +108,33 @@ func (c *converter) routeFilter(target ref) *routeFilter {
 
 var groupReference = regexp.MustCompile(`\\([0-9])`)
 
-// regexRewrite converts a rewrite. Envoy Gateway replaces every match, with groups written as \1.
+// regexRewrite converts a regular expression path rewrite. Envoy Gateway replaces every match, and writes group
+// references as \1.
 func regexRewrite(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	pattern, replacement := f.at("pattern").text(), f.at("substitution").text()
 	if first := groupReference.FindString(replacement); first != "" && strings.HasPrefix(replacement, first) {
-		if moved, ok := slashBeforeGroup(pattern, number(first[1:])); ok {
+		if moved, ok := moveSlashBeforeGroup(pattern, atoi(first[1:])); ok {
 			pattern, replacement = moved, strings.ReplaceAll(replacement, first, "/"+first)
 		}
 	}
 	switch {
 	case !strings.HasPrefix(replacement, "/") || strings.Contains(replacement, `\0`) ||
 		!strings.HasPrefix(pattern, "^") && !strings.HasPrefix(pattern, "/"):
-		f.lose("a pattern matches from the beginning of the path, and its replacement begins with a slash. Rewrite " +
-			"both")
+		f.markLost("a pattern matches from the beginning of the path, and its replacement begins with a slash. " +
+			"Rewrite both")
 	case !strings.HasPrefix(pattern, "^"):
-		f.at("pattern").different("it matches once, and only at the beginning of the path")
+		f.at("pattern").markDifferent("it matches once, and only at the beginning of the path")
 	}
 	replacement = groupReference.ReplaceAllString(strings.ReplaceAll(replacement, "$", "$$"), "$${$1}")
 	return Map{"pattern": pattern, "replacement": replacement}
 }
 
-// slashBeforeGroup turns "(/" into "/(" for the group with a number, if the pattern then matches the same paths.
-// It gives up on named groups and alternatives.
-func slashBeforeGroup(pattern string, group int) (string, bool) {
+// moveSlashBeforeGroup rewrites "(/" to "/(" for the given capture group, if the pattern still matches the same paths.
+// It reports false for patterns with named groups or alternation.
+func moveSlashBeforeGroup(pattern string, group int) (string, bool) {
 	before, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil || before.Op != syntax.OpConcat {
 		return "", false
@@ -149,7 +150,7 @@ func slashBeforeGroup(pattern string, group int) (string, bool) {
 		return "", false
 	}
 	opened := 0
-	for _, at := range opening.FindAllStringIndex(pattern, -1) {
+	for _, at := range openParenPattern.FindAllStringIndex(pattern, -1) {
 		if pattern[at[0]:at[1]] == "(" {
 			opened++
 			if opened == group && strings.HasPrefix(pattern[at[1]:], "/") {
@@ -160,5 +161,6 @@ func slashBeforeGroup(pattern string, group int) (string, bool) {
 	return "", false
 }
 
-// opening matches the parenthesis that opens a numbered group, and what may look like one.
-var opening = regexp.MustCompile(`\\.|\[(?:\\.|[^\]])*\]|\(\??`)
+// openParenPattern matches the parenthesis that opens a numbered group. It also matches escapes, character classes and
+// "(?", so that their parentheses can be skipped.
+var openParenPattern = regexp.MustCompile(`\\.|\[(?:\\.|[^\]])*\]|\(\??`)

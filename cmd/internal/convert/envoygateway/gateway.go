@@ -14,57 +14,58 @@ import (
 // parent is a Gateway or a ListenerSet.
 type parent struct {
 	convert.Object
-	spec      Map
-	name      string  // name of the copy
-	gateway   *parent // a Gateway points to itself; nil for a ListenerSet whose Gateway is not in the input
-	listeners []*listener
-	members   []*parent // for a Gateway: the Gateway, its ListenerSets and its guests
-	class     *class    // for a Gateway
-	validated []Map     // for a Gateway: what its ClientTrafficPolicies add to tls.frontend.perPort
-	// With mergeGateways, the copy of a guest is a ListenerSet of the copy of its host. Its policies stay its own.
-	host   *parent
-	guests []*parent
-	// pushesDown is set on a Gateway whose SecurityPolicies move to the routes, because some route replaces them.
-	pushesDown bool
+	spec       Map
+	copyName   string
+	gateway    *parent // itself for a Gateway; nil for a ListenerSet whose Gateway is not in the input
+	listeners  []*listener
+	members    []*parent     // Gateways only: the Gateway itself, its ListenerSets and its mergedGateways
+	class      *gatewayClass // Gateways only
+	perPortTLS []Map         // Gateways only: tls.frontend.perPort entries from ClientTrafficPolicies
+	// With mergeGateways, a Gateway's copy becomes a ListenerSet of the copy of mergedInto. The merged Gateway keeps
+	// its own policies.
+	mergedInto     *parent
+	mergedGateways []*parent
+	// policiesOnRoutes is set if the Gateway's SecurityPolicies move to its routes, because a route overrides them.
+	policiesOnRoutes bool
 }
 
-// listener is a listener of a parent.
+// listener is a listener of a Gateway or a ListenerSet.
 type listener struct {
-	of                             *parent
+	parent                         *parent
 	name, protocol, port, hostname string
-	terminates                     bool // it has the protocol TLS, and does not pass it through
+	terminatesTLS                  bool // the protocol is TLS, and the mode is not Passthrough
 	routes                         []*route
-	denial                         string
-	// blind is why the addresses of its clients are not known, "" if they are.
-	blind string
+	denyReason                     string
+	// noClientIPReason says why client IP addresses are unknown. It is empty if they are known.
+	noClientIPReason string
 }
 
-// scopes returns what a policy may target to apply to the listener, the most specific first.
-func (l *listener) scopes() []ref {
-	own := refTo(l.of.Object)
-	if l.of.gateway == l.of || l.of.gateway == nil {
-		return []ref{own.at(l.name), own}
+// policyTargets returns the targets through which a policy can apply to the listener, most specific first.
+func (l *listener) policyTargets() []ref {
+	own := refTo(l.parent.Object)
+	if l.parent.gateway == l.parent || l.parent.gateway == nil {
+		return []ref{own.withSection(l.name), own}
 	}
-	return []ref{own.at(l.name), own, refTo(l.of.gateway.Object)}
+	return []ref{own.withSection(l.name), own, refTo(l.parent.gateway.Object)}
 }
 
-// findParents returns the Gateways of Envoy Gateway, and then their ListenerSets.
+// findParents returns the Gateways that Envoy Gateway serves, followed by their ListenerSets.
 func (c *converter) findParents() (parents []*parent) {
-	mayBeOwn := c.hasOwnKinds()
+	mayBeOwn := c.hasEnvoyGatewayObjects()
 	for _, kind := range []string{"Gateway", "ListenerSet"} {
 		for _, o := range c.in.All(convert.GatewayGroup, kind) {
 			p := &parent{Object: o}
 			p.spec, _ = o.Object["spec"].(Map)
 			if kind == "Gateway" {
 				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", text(p.spec["gatewayClassName"]))
-				if !strings.HasPrefix(text(nested(class, "spec", "controllerName")), group+"/") &&
+				if !strings.HasPrefix(text(fieldAt(class, "spec", "controllerName")), group+"/") &&
 					(known || !mayBeOwn) {
 					continue
 				}
 				p.gateway = p
-			} else if g := referent(p.spec["parentRef"], "Gateway", o.GetNamespace()); c.parents[g] != nil {
+			} else if g := parseRef(p.spec["parentRef"], "Gateway", o.GetNamespace()); c.parents[g] != nil {
 				p.gateway = c.parents[g]
-			} else if c.isKnown(g) || !mayBeOwn {
+			} else if c.isInInput(g) || !mayBeOwn {
 				continue
 			}
 			c.addParent(p)
@@ -74,34 +75,36 @@ func (c *converter) findParents() (parents []*parent) {
 	return parents
 }
 
-func (c *converter) isKnown(r ref) bool {
+func (c *converter) isInInput(r ref) bool {
 	_, known := c.in.Get(convert.GatewayGroup, r.kind, r.namespace, r.name)
 	return known
 }
 
 func (c *converter) addParent(p *parent) {
-	p.name = c.unusedName(p.GetKind(), p.GetNamespace(), p.GetName(), suffix)
+	p.copyName = c.unusedName(p.GetKind(), p.GetNamespace(), p.GetName(), copySuffix)
 	for _, l := range mapsIn(p.spec["listeners"]) {
-		p.listeners = append(p.listeners, &listener{of: p, name: text(l["name"]), protocol: text(l["protocol"]),
+		p.listeners = append(p.listeners, &listener{parent: p, name: text(l["name"]), protocol: text(l["protocol"]),
 			port: text(l["port"]), hostname: text(l["hostname"]),
-			terminates: l["protocol"] == "TLS" && valueAt(l, "tls", "mode") != "Passthrough"})
+			terminatesTLS: l["protocol"] == "TLS" && valueAt(l, "tls", "mode") != "Passthrough"})
 	}
 	if p.gateway != nil {
 		p.gateway.members = append(p.gateway.members, p)
 	}
-	c.parents[refTo(p.Object)], c.names[refTo(p.Object).String()] = p, true
+	c.parents[refTo(p.Object)], c.knownTargets[refTo(p.Object).String()] = p, true
 }
 
-// kind returns the kind of the copy.
-func (p *parent) kind() string {
-	if p.host != nil {
+// copyKind returns the kind of the parent's copy in the output.
+func (p *parent) copyKind() string {
+	if p.mergedInto != nil {
 		return "ListenerSet"
 	}
 	return p.GetKind()
 }
 
-// target returns a policy's reference to the copy, or to one of its listeners.
-func (p *parent) target(section string) Map { return convert.Target(p.kind(), p.name, section) }
+// targetRef returns a policy targetRef for the parent's copy, or for one of its listeners.
+func (p *parent) targetRef(section string) Map {
+	return convert.Target(p.copyKind(), p.copyName, section)
+}
 
 // allListeners returns the listeners that the Envoys of a Gateway serve.
 func (p *parent) allListeners() (all []*listener) {
@@ -111,7 +114,7 @@ func (p *parent) allListeners() (all []*listener) {
 	return all
 }
 
-// writeParents adds the classes, and the copies of Gateways and ListenerSets with their policies.
+// writeParents adds the GatewayClasses, and the copies of Gateways and ListenerSets with their policies.
 func (c *converter) writeParents(parents []*parent) {
 	for _, p := range parents {
 		if p.gateway == p {
@@ -121,9 +124,9 @@ func (c *converter) writeParents(parents []*parent) {
 	c.mergeGateways(parents)
 	fleets := map[*parent]Map{}
 	for _, p := range parents {
-		if p.gateway == p && p.host == nil {
-			p.class.allow(p.requests())
-			fleets[p] = c.clientSettings(p)
+		if p.gateway == p && p.mergedInto == nil {
+			p.class.allowInfrastructure(p.infrastructureFields())
+			fleets[p] = c.applyClientPolicies(p)
 		}
 	}
 	for _, p := range parents {
@@ -131,8 +134,8 @@ func (c *converter) writeParents(parents []*parent) {
 	}
 }
 
-// requests returns the fields addresses and infrastructure of a Gateway's copy.
-func (p *parent) requests() Map {
+// infrastructureFields returns the addresses and infrastructure fields of a Gateway's copy.
+func (p *parent) infrastructureFields() Map {
 	var addresses []any
 	if p.class.address != "" {
 		addresses = append(addresses, Map{"value": p.class.address})
@@ -146,82 +149,84 @@ func (p *parent) requests() Map {
 	}
 	own, _ := p.spec["infrastructure"].(Map)
 	labels, _ := own["labels"].(Map)
-	labels = merged(labels, p.class.serviceLabels)
+	labels = mergeMaps(labels, p.class.serviceLabels)
 	if len(labels) == 0 {
 		labels = nil
 	}
-	infrastructure := merged(own, nil)
+	infrastructure := mergeMaps(own, nil)
 	infrastructure["parametersRef"], infrastructure["labels"] = nil, labels
-	out := Map{"infrastructure": orNil(infrastructure)}
+	out := Map{"infrastructure": compactOrNil(infrastructure)}
 	if addresses != nil {
 		out["addresses"] = addresses
 	}
 	return out
 }
 
-// writeParent adds the copy of a parent. fleet has what the ClientTrafficPolicies of a Gateway became.
+// writeParent adds the copy of a Gateway or ListenerSet. fleet holds the EnvoyFleet fields converted from a Gateway's
+// ClientTrafficPolicies.
 func (c *converter) writeParent(p *parent, fleet Map) {
-	n, copied := c.out.About(p.Object), convert.Copy(p.Object)
-	copied.SetName(p.name)
+	n, copied := c.out.NotesFor(p.Object), convert.Copy(p.Object)
+	copied.SetName(p.copyName)
 	spec, _ := copied.Object["spec"].(Map)
 	if spec == nil {
 		n.NotConverted("spec", "it has none")
 		return
 	}
-	denial := c.denied[refTo(p.Object)]
-	if p.Doubt != "" {
-		n.NotConverted("", p.Doubt)
+	denial := c.deniedTargets[refTo(p.Object)]
+	if p.Uncertainty != "" {
+		n.NotConverted("", p.Uncertainty)
 		denial = p.String() + " may be different in the cluster"
 	}
 	if p.class != nil {
 		c.writeClass(p.class)
-		denial = cmp.Or(denial, p.class.denial,
-			c.denied[ref{kind: "GatewayClass", name: text(spec["gatewayClassName"])}])
+		denial = cmp.Or(denial, p.class.denyReason,
+			c.deniedTargets[ref{kind: "GatewayClass", name: text(spec["gatewayClassName"])}])
 	}
 	switch {
-	case p.host != nil:
+	case p.mergedInto != nil:
 		copied.SetAPIVersion(convert.GatewayAPI)
-		copied.SetKind(p.kind())
-		copied.Object["spec"] = c.guestSpec(p)
+		copied.SetKind(p.copyKind())
+		copied.Object["spec"] = c.listenerSetSpec(p)
 	case p.class != nil:
 		c.completeGateway(p, spec, fleet)
 	default:
-		denial = cmp.Or(denial, c.repoint(n, spec["parentRef"], p.GetNamespace()))
+		denial = cmp.Or(denial, c.retargetParentRef(n, spec["parentRef"], p.GetNamespace()))
 	}
 	n.Add(copied)
-	c.protect(p, denial)
-	if t := c.traffic[refTo(p.Object)]; t != nil && p.gateway == p && len(t.spec) > 0 {
-		for _, section := range p.sections() {
+	c.writeParentAccess(p, denial)
+	if t := c.trafficPolicies[refTo(p.Object)]; t != nil && p.gateway == p && len(t.spec) > 0 {
+		for _, section := range p.targetSections() {
 			c.writeTraffic(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), t.spec,
-				p.target(section))
+				p.targetRef(section))
 		}
 	}
-	if p.class != nil && p.host == nil && p.class.tracing != nil {
-		c.writeTracing(p.class.tracing, p, p.serviceName())
+	if p.class != nil && p.mergedInto == nil && p.class.tracing != nil {
+		c.writeTracing(p.class.tracing, p, p.tracingServiceName())
 	}
 }
 
-// serviceName returns the name that Envoy Gateway gives the spans of a Gateway by default.
-func (p *parent) serviceName() string {
-	if p.class.merges.isSet() {
+// tracingServiceName returns the default service name that Envoy Gateway puts in a Gateway's spans.
+func (p *parent) tracingServiceName() string {
+	if p.class.mergeGateways.isSet() {
 		return text(p.spec["gatewayClassName"])
 	}
 	return p.GetName() + "." + p.GetNamespace()
 }
 
-// repoint makes a reference to a parent name its copy. If the parent is unknown, it returns why requests are denied.
-func (c *converter) repoint(n *convert.Notes, reference any, namespace string) (denial string) {
+// retargetParentRef changes a parentRef to point to the parent's copy. If the parent is not in the input, it returns a
+// reason to deny requests.
+func (c *converter) retargetParentRef(n *convert.Notes, reference any, namespace string) (denial string) {
 	m, _ := reference.(Map)
-	target := referent(m, "Gateway", namespace).at("")
+	target := parseRef(m, "Gateway", namespace).withSection("")
 	if p := c.parents[target]; p != nil {
-		m["name"] = p.name
-		if p.host != nil {
-			m["kind"] = p.kind()
+		m["name"] = p.copyName
+		if p.mergedInto != nil {
+			m["kind"] = p.copyKind()
 		}
 		return ""
 	}
 	if m != nil {
-		m["name"] = convert.Name(target.name, suffix)
+		m["name"] = convert.Name(target.name, copySuffix)
 	}
 	n.NotConverted("", target.String()+" is not in the input. Convert a Gateway, its policies and its routes together")
 	return "the policies of " + target.String() + " are unknown"
@@ -229,28 +234,28 @@ func (c *converter) repoint(n *convert.Notes, reference any, namespace string) (
 
 // completeGateway applies the class and the ClientTrafficPolicies to the spec of a Gateway's copy.
 func (c *converter) completeGateway(g *parent, spec, fleet Map) {
-	n := c.out.About(g.Object)
+	n := c.out.NotesFor(g.Object)
 	spec["gatewayClassName"] = g.class.name
 	if valueAt(spec, "infrastructure", "annotations") != nil || spec["addresses"] != nil {
 		n.Different("", "an address or a DNS name that it requests is taken while the old Gateway exists")
 	}
-	maps.Copy(spec, g.requests())
+	maps.Copy(spec, g.infrastructureFields())
 	if len(fleet) > 0 {
-		name := c.unusedName("EnvoyFleet", g.GetNamespace(), g.name)
-		c.add(n, convert.Fleetgate, "EnvoyFleet", g.GetNamespace(), name, fleet)
+		name := c.unusedName("EnvoyFleet", g.GetNamespace(), g.copyName)
+		c.add(n, convert.FleetgateAPI, "EnvoyFleet", g.GetNamespace(), name, fleet)
 		infrastructure, _ := spec["infrastructure"].(Map)
-		spec["infrastructure"] = merged(infrastructure,
+		spec["infrastructure"] = mergeMaps(infrastructure,
 			Map{"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet", "name": name}})
 	}
-	if g.validated != nil {
+	if g.perPortTLS != nil {
 		tls, _ := spec["tls"].(Map)
 		own := slices.DeleteFunc(mapsIn(valueAt(tls, "frontend", "perPort")), func(entry Map) bool {
-			return g.validates(text(entry["port"]))
+			return g.validatesClientsOn(text(entry["port"]))
 		})
-		spec["tls"] = merged(tls, Map{"frontend": Map{"default": Map{}, "perPort": append(own, g.validated...)}})
+		spec["tls"] = mergeMaps(tls, Map{"frontend": Map{"default": Map{}, "perPort": append(own, g.perPortTLS...)}})
 	}
-	if g.guests != nil {
-		spec["allowedListeners"] = allowedGuests(g)
+	if g.mergedGateways != nil {
+		spec["allowedListeners"] = allowedListenersSpec(g)
 	}
 	compact(spec)
 }

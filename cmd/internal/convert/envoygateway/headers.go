@@ -12,23 +12,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// headerModifier converts the changes of headers in a policy or an HTTPRouteFilter. It returns nil if there are none.
-func headerModifier(f field, in envoy.Direction) Map {
+// headerModifier converts the header changes in a policy or an HTTPRouteFilter. It returns nil if there are none.
+func headerModifier(f field, direction envoy.Direction) Map {
 	out := Map{}
 	for _, operation := range []string{"remove", "set", "add"} {
 		for _, change := range f.at(operation).items() {
-			if problem := headerProblem(operation, change.take(), in); problem != "" {
-				change.lose(problem)
+			if problem := headerProblem(operation, change.take(), direction); problem != "" {
+				change.markLost(problem)
 			} else if problem := changeHeader(out, operation, change.value); problem != "" {
-				change.forgo(problem)
+				change.markLostNoDeny(problem)
 			}
 		}
 	}
-	return orNil(out)
+	return compactOrNil(out)
 }
 
-// convertModifiers converts the header modifiers in a filter of a rule. A refused change of a request stays, so that
-// the rule answers 500, since its backend may rely on that header.
+// convertModifiers converts the header modifiers in a rule's filter. It keeps a request header change that Fleetgate
+// rejects, so that the rule responds with 500, since the backend may rely on that header.
 func (w ruleWriter) convertModifiers(filter Map) {
 	for name, in := range map[string]envoy.Direction{"requestHeaderModifier": envoy.Request,
 		"responseHeaderModifier": envoy.Response} {
@@ -56,7 +56,7 @@ func (w ruleWriter) convertModifiers(filter Map) {
 	}
 }
 
-// headerProblem returns why Fleetgate refuses a change of a header, "" if it does not.
+// headerProblem returns why Fleetgate rejects a header change, or "" if the change is valid.
 func headerProblem(operation string, change any, in envoy.Direction) string {
 	name := headerName(change)
 	err := envoy.CheckHeader(name)
@@ -66,19 +66,20 @@ func headerProblem(operation string, change any, in envoy.Direction) string {
 	return fmt.Sprintf("the header %s cannot be changed: %v", name, err)
 }
 
-// changeHeader adds a change to a modifier, and returns what is lost. Envoy Gateway expands operators in values, and
-// Fleetgate would send them as text. A header that is set to one is removed instead, so that nobody can forge it.
+// changeHeader adds a header change to modifier, and returns a message if the change is lost. Envoy Gateway expands
+// command operators in values, but Fleetgate would send them literally. A header that is set to an operator is removed
+// instead, so that clients cannot forge it.
 func changeHeader(modifier Map, operation string, change any) (problem string) {
 	name, value := headerName(change), text(valueAt(change, "value"))
 	switch {
-	case slices.ContainsFunc(operator.FindAllString(value, -1), func(op string) bool { return op != "%%" }):
+	case slices.ContainsFunc(commandOperator.FindAllString(value, -1), func(op string) bool { return op != "%%" }):
 		if operation == "set" && !slices.Contains(changedHeaders(modifier), name) {
 			appendTo(modifier, "remove", name)
 		}
 		return "the header " + name + " is left out, since a value is text, without Envoy's operators. Backends find " +
 			"the client in X-Forwarded-For"
 	case strings.Contains(value, "%%"):
-		change = merged(change.(Map), Map{"value": strings.ReplaceAll(value, "%%", "%")})
+		change = mergeMaps(change.(Map), Map{"value": strings.ReplaceAll(value, "%%", "%")})
 	}
 	appendTo(modifier, operation, change)
 	return ""
@@ -89,12 +90,12 @@ func appendTo(m Map, name string, item any) {
 	m[name] = append(list, item)
 }
 
-// headerName returns the name in a change of a header, in lower case.
+// headerName returns the lowercase name of the header that a change affects.
 func headerName(change any) string {
 	return strings.ToLower(cmp.Or(text(valueAt(change, "name")), text(change)))
 }
 
-// changedHeaders returns the sorted names in a modifier.
+// changedHeaders returns the sorted names of the headers that a modifier changes.
 func changedHeaders(modifier Map) (names []string) {
 	for _, value := range modifier {
 		changes, _ := value.([]any)
@@ -105,23 +106,25 @@ func changedHeaders(modifier Map) (names []string) {
 	return sortedSet(names)
 }
 
-// addResponseHeaders merges a ResponseHeaderModifier, which may be nil, into that of a rule, and lets it win.
+// addResponseHeaders merges modifier, which may be nil, into the rule's ResponseHeaderModifier. On a conflict, modifier
+// wins.
 func addResponseHeaders(rule, modifier Map) {
 	if modifier != nil {
 		own := modifierOf(rule, "ResponseHeaderModifier", "responseHeaderModifier")
-		maps.Copy(own, combined(own, modifier))
+		maps.Copy(own, combineModifiers(own, modifier))
 	}
 }
 
-// addRequestHeaders merges a RequestHeaderModifier, which may be nil, into that of a rule, and lets the rule's win.
+// addRequestHeaders merges modifier, which may be nil, into the rule's RequestHeaderModifier. On a conflict, the rule
+// wins.
 func addRequestHeaders(rule, modifier Map) {
 	if modifier != nil {
 		own := modifierOf(rule, "RequestHeaderModifier", "requestHeaderModifier")
-		maps.Copy(own, combined(modifier, own))
+		maps.Copy(own, combineModifiers(modifier, own))
 	}
 }
 
-// modifierOf returns a modifier of a rule, which it adds if there is none.
+// modifierOf returns the rule's header modifier of a kind. It adds an empty modifier if the rule has none.
 func modifierOf(rule Map, kind, name string) Map {
 	if filterOf(rule, kind) == nil {
 		addFilter(rule, Map{"type": kind, name: Map{}})
@@ -129,9 +132,10 @@ func modifierOf(rule Map, kind, name string) Map {
 	return filterOf(rule, kind)
 }
 
-// combined returns one modifier for two consecutive ones. A modifier removes headers first, and has each name once in
-// a list. So a change gives way to a later one of the same kind, and a value gives way to a later removal or value.
-func combined(first, second Map) Map {
+// combineModifiers returns one modifier that replaces first followed by second. A modifier removes headers before it
+// sets or adds any, and each of its lists can name a header only once. So a change in first is dropped if second has
+// the same operation for that header, or removes the header, or sets a header that first adds.
+func combineModifiers(first, second Map) Map {
 	out := Map{}
 	for operation, overriding := range map[string][]string{"remove": {"remove"}, "set": {"remove", "set"},
 		"add": {"remove", "set", "add"}} {
@@ -150,35 +154,37 @@ func combined(first, second Map) Map {
 	return out
 }
 
-// mentions reports whether a value has the name of a header anywhere.
-func mentions(value any, header string) bool {
-	return strings.Contains(strings.ToLower(key(value)), key(strings.ToLower(header)))
+// mentionsName reports whether the name appears as a string anywhere in value, ignoring case.
+func mentionsName(value any, header string) bool {
+	return strings.Contains(strings.ToLower(jsonKey(value)), jsonKey(strings.ToLower(header)))
 }
 
-// matchesOn reports whether a header may decide which rule of the route a request gets.
-func (r *route) matchesOn(header string) bool {
+// matchesOnHeader reports whether any rule of the route may match on the header.
+func (r *route) matchesOnHeader(header string) bool {
 	return slices.ContainsFunc(mapsIn(r.spec["rules"]), func(rule Map) bool {
-		return mentions(rule["matches"], header)
+		return mentionsName(rule["matches"], header)
 	})
 }
 
-// policiesUse reports whether a check or a limit of a route on a listener may read or set a header.
-func (c *converter) policiesUse(r *route, l *listener, header string) bool {
-	return c.loginsUse(r, l, header) || slices.ContainsFunc(r.scopes(l), func(scope ref) bool {
-		return c.traffic[scope] != nil && mentions(nested(c.traffic[scope].object, "spec", "rateLimit"), header)
+// policiesUseHeader reports whether a SecurityPolicy or a rate limit for the route on a listener may read or set the
+// header.
+func (c *converter) policiesUseHeader(r *route, l *listener, header string) bool {
+	return c.securityUsesHeader(r, l, header) || slices.ContainsFunc(r.policyTargets(l), func(scope ref) bool {
+		return c.trafficPolicies[scope] != nil &&
+			mentionsName(fieldAt(c.trafficPolicies[scope].object, "spec", "rateLimit"), header)
 	})
 }
 
-// loginsUse reports whether a SecurityPolicy of a route on a listener may read or set a header.
-func (c *converter) loginsUse(r *route, l *listener, header string) bool {
-	return slices.ContainsFunc(r.scopes(l), func(scope ref) bool {
-		s := c.security[scope]
+// securityUsesHeader reports whether a SecurityPolicy for the route on a listener may read or set the header.
+func (c *converter) securityUsesHeader(r *route, l *listener, header string) bool {
+	return slices.ContainsFunc(r.policyTargets(l), func(scope ref) bool {
+		s := c.securityPolicies[scope]
 		if s == nil {
 			return false
 		}
 		spec, _ := s.root().value.(Map)
-		return spec["extAuth"] != nil && (s.forwards() || valueAt(spec, "extAuth", "grpc") != nil) ||
-			mentions(merged(spec, Map{"cors": nil}), header) ||
+		return spec["extAuth"] != nil && (s.hasForwardAuth() || valueAt(spec, "extAuth", "grpc") != nil) ||
+			mentionsName(mergeMaps(spec, Map{"cors": nil}), header) ||
 			(s.access["authentication"] != nil || spec["extAuth"] != nil) &&
 				(header == "authorization" || header == "cookie")
 	})

@@ -9,28 +9,28 @@ import (
 	"strings"
 )
 
-// limit is a converted rule of a rate limit. Its fields are exported for the key of a plan.
+// limit is a converted rate limit rule. Its fields are exported so that routePlan.key can marshal them.
 type limit struct {
-	Spec    Map     // an element of rateLimits
-	Selects []match // it counts the requests that have one of them; nil = all
-	Local   bool
+	Spec      Map     // an element of an AccessPolicy's rateLimits
+	Selectors []match // the limit counts requests that match any selector; nil means all requests
+	Local     bool
 }
 
-// isFallback reports whether the limit counts only the requests that no other local one selects.
+// isFallback reports whether the limit counts only the requests that no other local limit selects.
 func (l limit) isFallback() bool {
-	return l.Local && l.Selects == nil && !l.dividesClients()
+	return l.Local && l.Selectors == nil && !l.distinguishesClients()
 }
 
-// dividesClients reports whether the limit counts each client, or only some of them.
-func (l limit) dividesClients() bool { return l.Spec["by"] != nil || l.Spec["match"] != nil }
+// distinguishesClients reports whether the limit counts each client separately, or applies only to certain clients.
+func (l limit) distinguishesClients() bool { return l.Spec["by"] != nil || l.Spec["match"] != nil }
 
 func (l limit) readsAddresses() bool {
 	return l.Spec["match"] != nil || valueAt(l.Spec, "by", "type") == "Address"
 }
 
-// counts reports whether the limit counts all requests of a match.
-func (l limit) counts(m match) bool {
-	return l.Selects == nil || slices.ContainsFunc(l.Selects, func(s match) bool { return s.covers(m) })
+// appliesTo reports whether the limit counts all requests that match m.
+func (l limit) appliesTo(m match) bool {
+	return l.Selectors == nil || slices.ContainsFunc(l.Selectors, func(s match) bool { return s.covers(m) })
 }
 
 func rateLimits(f field) (limits []limit) {
@@ -38,119 +38,123 @@ func rateLimits(f field) (limits []limit) {
 	for _, scope := range []string{"local", "global"} {
 		for _, rule := range f.at(scope + ".rules").items() {
 			if shadow := rule.at("shadowMode"); scope == "local" && rule.at("clientSelectors").items() == nil {
-				shadow.needless("Envoy Gateway enforces a local limit without selectors in any case")
+				shadow.markNoEffect("Envoy Gateway enforces a local limit without selectors in any case")
 			} else if shadow.isSet() {
-				rule.forgo("a limit cannot count without refusing. Add it to an AccessPolicy when you want it enforced")
+				rule.markLostNoDeny("a limit cannot count without refusing. Add it to an AccessPolicy " +
+					"when you want it enforced")
 				continue
 			}
-			l := limit{Spec: allowance(rule.at("limit")), Local: scope == "local"}
+			l := limit{Spec: convertRate(rule.at("limit")), Local: scope == "local"}
 			l.convertSelectors(rule.at("clientSelectors"))
 			rule.at("xRateLimitHeaders").ignore("Off")
-			rule.at("xRateLimitHeaders").tuned("responses have no X-RateLimit headers")
+			rule.at("xRateLimitHeaders").markTuningDifferent("responses have no X-RateLimit headers")
 			if !l.Local {
 				l.Spec["scope"] = "Global"
-				rule.at("shared").different("each route counts on its own")
-				f.at(scope).different("it needs the rate limit service; without one, each Envoy counts on its own")
+				rule.at("shared").markDifferent("each route counts on its own")
+				f.at(scope).markDifferent("it needs the rate limit service; without one, each Envoy counts on its own")
 			}
-			if rule.denial == "" {
-				rule.check("AccessPolicy", Map{"rateLimits": []Map{l.Spec}})
+			if rule.denyReason == "" {
+				rule.validate("AccessPolicy", Map{"rateLimits": []Map{l.Spec}})
 			}
 			limits = append(limits, l)
 		}
 	}
 	if slices.ContainsFunc(limits, limit.isFallback) &&
-		slices.ContainsFunc(limits, func(l limit) bool { return l.Local && l.dividesClients() }) {
-		f.at("local").different("the rule without selectors may also count requests that another counts by client")
+		slices.ContainsFunc(limits, func(l limit) bool { return l.Local && l.distinguishesClients() }) {
+		f.at("local").markDifferent("the rule without selectors may also count requests that another counts by client")
 	}
-	if limits != nil && f.denial == "" {
-		f.different("all rules of a route count together. A 429 has Retry-After, and no X-RateLimit headers")
+	if limits != nil && f.denyReason == "" {
+		f.markDifferent("all rules of a route count together. A 429 has Retry-After, and no X-RateLimit headers")
 	}
 	return limits
 }
 
-// allowance returns the number of requests and the period of a limit. A month or a year is spread over its days.
-func allowance(f field) Map {
+// convertRate returns the request count and the period of a limit. A monthly or yearly limit becomes a daily limit.
+func convertRate(f field) Map {
 	requests, unit := f.at("requests").take(), f.at("unit").text()
-	if days := map[string]int{"Month": 30, "Year": 365}[unit]; days > 0 && number(text(requests)) >= days {
-		requests, unit = number(text(requests))/days, "Day"
-		f.at("unit").different(fmt.Sprintf("it becomes %d a day, since there is no longer period", requests))
+	if days := map[string]int{"Month": 30, "Year": 365}[unit]; days > 0 && atoi(text(requests)) >= days {
+		requests, unit = atoi(text(requests))/days, "Day"
+		f.at("unit").markDifferent(fmt.Sprintf("it becomes %d a day, since there is no longer period", requests))
 	}
 	return compact(Map{"requests": requests, "per": unit})
 }
 
-const selectable = "a limit selects requests as the match of a rule does, and counts them together, by address or by " +
-	"one header. Give the requests a rule and an AccessPolicy of their own"
+const selectorRemedy = "a limit selects requests as the match of a rule does, and counts them together, " +
+	"by address or by one header. Give the requests a rule and an AccessPolicy of their own"
 
-// convertSelectors sets which requests the limit counts, and by what. All selectors must hold.
+// convertSelectors sets which requests the limit counts, and the key by which it counts them. A request must match all
+// selectors.
 func (l *limit) convertSelectors(f field) {
 	var keys []Map
-	selects := []match{everything}
+	selects := []match{matchAll}
 	for _, selector := range f.items() {
 		if source := selector.at("sourceCIDR"); source.isSet() {
-			keys = append(keys, l.byAddress(source)...)
+			keys = append(keys, l.convertSourceCIDR(source)...)
 		}
 		for _, header := range selector.at("headers").items() {
 			if header.at("type").peek() == "Distinct" {
 				header.at("type").take()
-				header.different("requests without the header count as one client")
+				header.markDifferent("requests without the header count as one client")
 				keys = append(keys, Map{"type": "Header", "name": header.at("name").text()})
 			}
 		}
-		for _, alternatives := range conditions(selector) {
-			selects = narrowed(selects, alternatives)
+		for _, alternatives := range selectorMatches(selector) {
+			selects = intersectMatches(selects, alternatives)
 		}
 	}
 	if len(keys) > 1 || selects == nil {
-		f.lose(selectable)
+		f.markLost(selectorRemedy)
 	} else if len(keys) == 1 {
 		l.Spec["by"] = keys[0]
 	}
-	if len(selects) != 1 || !selects[0].covers(everything) {
-		l.Selects = selects
-		f.different("they become matches. A rule of which they select only some requests is divided")
+	if len(selects) != 1 || !selects[0].covers(matchAll) {
+		l.Selectors = selects
+		f.markDifferent("they become matches. A rule of which they select only some requests is divided")
 	}
 }
 
-// byAddress returns the key of a limit for each address, or none for a limit of all its addresses together.
-func (l *limit) byAddress(source field) (keys []Map) {
+// convertSourceCIDR applies a sourceCIDR selector to the limit. It returns a key if the limit counts each address
+// separately, and nil if all addresses share one counter.
+func (l *limit) convertSourceCIDR(source field) (keys []Map) {
 	var differences []string
 	switch cidr := source.at("value").text(); {
 	case cidr == "0.0.0.0/0" || cidr == "::/0":
 		differences = append(differences, "applies to both families of addresses")
 	case l.Spec["match"] != nil:
-		source.lose(selectable)
+		source.markLost(selectorRemedy)
 	default:
 		l.Spec["match"] = Map{"addresses": []string{cidr}}
 	}
 	if source.at("type").text() == "Distinct" {
 		keys, differences = []Map{{"type": "Address"}}, append(differences, "counts IPv6 clients by their /64 network")
 	}
-	source.at("invert").lose(selectable)
+	source.at("invert").markLost(selectorRemedy)
 	if differences != nil {
-		source.different("it " + strings.Join(differences, ", and "))
+		source.markDifferent("it " + strings.Join(differences, ", and "))
 	}
 	return keys
 }
 
-// hiddenHeader matches the headers that a rule does not see as the client sent them.
-var hiddenHeader = regexp.MustCompile(`_|^(:|host$|forwarded$|x-real-ip$|x-forwarded-|x-envoy-)`)
+// rewrittenHeader matches the headers that a rule does not see as the client sent them.
+var rewrittenHeader = regexp.MustCompile(`_|^(:|host$|forwarded$|x-real-ip$|x-forwarded-|x-envoy-)`)
 
-// conditions returns what a selector asks of a request: one match of each list.
-func conditions(selector field) (all [][]match) {
+// selectorMatches returns a selector's conditions as lists of alternatives. A request must satisfy one match from each
+// list.
+func selectorMatches(selector field) (all [][]match) {
 	var methods []match
 	for _, method := range selector.at("methods").items() {
-		methods = append(methods, matchOf(Map{"method": method.at("value").text()}))
+		methods = append(methods, parseMatch(Map{"method": method.at("value").text()}))
 	}
 	if methods != nil {
 		all = append(all, methods)
 	}
 	add := func(f field, condition Map) {
-		if m := matchOf(condition); f.check("HTTPRoute", Map{"matches": []Map{m.spec()}}) {
+		if m := parseMatch(condition); f.validate("HTTPRoute", Map{"matches": []Map{m.spec()}}) {
 			all = append(all, []match{m})
 		}
 	}
 	if path := selector.at("path"); path.at("type").peek() == "RegularExpression" {
-		path.lose(selectable)
+		path.markLost(selectorRemedy)
 	} else if path.isSet() {
 		add(path, Map{"path": Map{"type": path.at("type").text(), "value": path.at("value").text()}})
 	}
@@ -159,8 +163,8 @@ func conditions(selector field) (all [][]match) {
 			switch {
 			case list == "headers" && f.at("type").peek() == "Distinct":
 			case f.at("type").peek() == "Distinct" ||
-				list == "headers" && hiddenHeader.MatchString(strings.ToLower(f.at("name").peek())):
-				f.lose(selectable)
+				list == "headers" && rewrittenHeader.MatchString(strings.ToLower(f.at("name").peek())):
+				f.markLost(selectorRemedy)
 			default:
 				add(f, Map{list: []any{Map{"type": f.at("type").text(), "name": f.at("name").text(),
 					"value": f.at("value").text()}}})
@@ -170,14 +174,15 @@ func conditions(selector field) (all [][]match) {
 	return all
 }
 
-// narrowed returns the matches for the requests that have one match of each list, nil if no matches can say that.
-func narrowed(a, b []match) (out []match) {
+// intersectMatches returns the matches for requests that satisfy both a match in a and a match in b. It returns nil if
+// matches cannot express the intersection.
+func intersectMatches(a, b []match) (out []match) {
 	for _, x := range a {
 		for _, y := range b {
-			switch both, relation := x.and(y); relation {
+			switch both, relation := x.intersect(y); relation {
 			case overlapping:
 				out = append(out, both)
-			case unknown:
+			case mayOverlap:
 				return nil
 			}
 		}

@@ -8,16 +8,16 @@ import (
 	"slices"
 )
 
-// clientOf returns the ClientTrafficPolicy of a listener, which is empty if it has none.
-func (c *converter) clientOf(l *listener) *client {
-	return cmp.Or(mostSpecific(c.clients, l.scopes()...), &client{})
+// clientPolicyOf returns the ClientTrafficPolicy of a listener, or an empty policy if there is none.
+func (c *converter) clientPolicyOf(l *listener) *clientPolicy {
+	return cmp.Or(mostSpecific(c.clientPolicies, l.policyTargets()...), &clientPolicy{})
 }
 
-// concerns reports whether a field of an EnvoyFleet has an effect on a listener.
-func (l *listener) concerns(name string) bool {
+// isAffectedBy reports whether the named EnvoyFleet field has an effect on the listener.
+func (l *listener) isAffectedBy(name string) bool {
 	switch name {
 	case "tls":
-		return l.protocol == "HTTPS" || l.terminates
+		return l.protocol == "HTTPS" || l.terminatesTLS
 	case "http3", "forwardClientCertificate":
 		return l.protocol == "HTTPS"
 	case "proxyProtocol", "tcpKeepalive", "connectionLimit":
@@ -26,118 +26,123 @@ func (l *listener) concerns(name string) bool {
 	return l.isHTTP()
 }
 
-// clientSettings applies the ClientTrafficPolicies to the listeners of a Gateway, and returns the spec of its
-// EnvoyFleet. It also decides which listeners deny.
-func (c *converter) clientSettings(g *parent) Map {
+// applyClientPolicies applies the ClientTrafficPolicies to a Gateway's listeners, and returns the spec of the Gateway's
+// EnvoyFleet. It also decides which listeners must deny requests.
+func (c *converter) applyClientPolicies(g *parent) Map {
 	listeners := g.allListeners()
 	for _, l := range listeners {
-		if p := c.clientOf(l); p.reader != nil {
-			l.denial, l.blind = cmp.Or(l.denial, p.denialOn(l), c.earlyDenial(l, p)), p.blind
+		if p := c.clientPolicyOf(l); p.fieldTracker != nil {
+			l.denyReason = cmp.Or(l.denyReason, p.denyReasonFor(l), c.earlyHeaderDenyReason(l, p))
+			l.noClientIPReason = p.noClientIPReason
 		}
 	}
 	fleet := c.commonSettings(listeners)
-	g.validated = c.validatedPorts(g, listeners)
-	c.settleHTTP3(g, fleet)
+	g.perPortTLS = c.perPortValidation(g, listeners)
+	c.adjustHTTP3(g, fleet)
 	return fleet
 }
 
-// settleHTTP3 removes HTTP/3 from a fleet that cannot serve it, and lets it bypass the proxies of numTrustedHops.
-func (c *converter) settleHTTP3(g *parent, fleet Map) {
+// adjustHTTP3 removes HTTP/3 from a fleet that cannot serve it. Otherwise, if numTrustedHops is set, it lets HTTP/3
+// bypass the trusted proxies.
+func (c *converter) adjustHTTP3(g *parent, fleet Map) {
 	var sources []field
 	for _, l := range g.allListeners() {
-		if p := c.clientOf(l); p.fleet["http3"] != nil {
+		if p := c.clientPolicyOf(l); p.fleet["http3"] != nil {
 			sources = append(sources, p.root().at("http3"))
 		}
 	}
-	if why := obstacleToHTTP3(g, fleet); why != "" {
+	if why := http3Problem(g, fleet); why != "" {
 		delete(fleet, "http3")
 		for _, f := range sources {
-			f.lose(why)
+			f.markLost(why)
 		}
 	} else if http3, on := fleet["http3"].(Map); on &&
 		valueAt(fleet, "clientIPDetection", "xForwardedFor", "numTrustedHops") != nil {
-		fleet["http3"] = merged(http3, Map{"bypassProxies": true})
+		fleet["http3"] = mergeMaps(http3, Map{"bypassProxies": true})
 		for _, f := range sources {
-			f.different("over QUIC, X-Forwarded-For is not trusted, and the client is the peer. Let proxies use TCP")
+			f.markDifferent("over QUIC, X-Forwarded-For is not trusted, and the client is the peer. " +
+				"Let proxies use TCP")
 		}
 	}
 }
 
-// commonSettings returns the fields of an EnvoyFleet on which all listeners of a Gateway agree. It loses the others.
+// commonSettings returns the EnvoyFleet fields on which all listeners of a Gateway agree. It marks the remaining fields
+// as lost.
 func (c *converter) commonSettings(listeners []*listener) Map {
 	all, common := Map{}, Map{}
 	for _, l := range listeners {
-		maps.Copy(all, c.clientOf(l).fleet)
+		maps.Copy(all, c.clientPolicyOf(l).fleet)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		values := map[string]any{}
 		for _, l := range listeners {
-			if value := c.clientOf(l).fleet[name]; l.concerns(name) {
-				values[key(value)], common[name] = value, value
+			if value := c.clientPolicyOf(l).fleet[name]; l.isAffectedBy(name) {
+				values[jsonKey(value)], common[name] = value, value
 			}
 		}
 		if len(values) > 1 {
 			delete(common, name)
-			c.loseSetting(name, listeners)
+			c.markSettingLost(name, listeners)
 		}
 	}
 	return compact(common)
 }
 
-// loseSetting loses a field of an EnvoyFleet. Only the defaults of TLS admit clients that another value refuses: a
-// path that is normalized meets the rules of its normal form.
-func (c *converter) loseSetting(name string, listeners []*listener) {
+// markSettingLost marks the source of an EnvoyFleet field as lost. Only a lost TLS setting denies requests, because
+// only the TLS defaults accept clients that the setting rejected. Losing a path setting is safe, because a normalized
+// path is checked by the rules for its normal form.
+func (c *converter) markSettingLost(name string, listeners []*listener) {
 	for _, l := range listeners {
-		p := c.clientOf(l)
-		if p.fleet[name] == nil || !l.concerns(name) {
+		p := c.clientPolicyOf(l)
+		if p.fleet[name] == nil || !l.isAffectedBy(name) {
 			continue
 		}
-		p.root().source(name).recordLoss("it applies to all listeners of a Gateway or to none. Move the listeners " +
-			"that differ to a Gateway of their own")
+		p.root().sourceField(name).recordLoss("it applies to all listeners of a Gateway or to none. " +
+			"Move the listeners that differ to a Gateway of their own")
 		why := "spec." + name + " of " + p.object.String() + " is not converted"
 		switch value := p.fleet[name]; name {
 		case "clientIPDetection", "proxyProtocol":
-			l.blind = why
+			l.noClientIPReason = why
 		case "tls":
 			if valueAt(value, "minVersion") == "1.3" || valueAt(value, "cipherSuites") != nil {
-				l.denial = why
+				l.denyReason = why
 			}
 		}
 	}
 }
 
-// validatedPorts returns the entries of tls.frontend.perPort for the ClientTrafficPolicies of a Gateway.
-func (c *converter) validatedPorts(g *parent, listeners []*listener) (ports []Map) {
+// perPortValidation returns the tls.frontend.perPort entries for a Gateway's ClientTrafficPolicies.
+func (c *converter) perPortValidation(g *parent, listeners []*listener) (ports []Map) {
 	seen, mixed := map[string]string{}, map[string]bool{}
 	for _, l := range listeners {
-		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" && first != key(c.clientOf(l).validation) {
+		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" && first != jsonKey(c.clientPolicyOf(l).validation) {
 			mixed[l.port] = true
 		} else if l.protocol == "HTTPS" {
-			seen[l.port] = key(c.clientOf(l).validation)
+			seen[l.port] = jsonKey(c.clientPolicyOf(l).validation)
 		}
 	}
 	for _, l := range listeners {
-		switch p := c.clientOf(l); {
-		case p.validation == nil || !l.concerns("tls"):
-		case mixed[l.port] || l.protocol == "TLS" || l.of.GetNamespace() != g.GetNamespace():
+		switch p := c.clientPolicyOf(l); {
+		case p.validation == nil || !l.isAffectedBy("tls"):
+		case mixed[l.port] || l.protocol == "TLS" || l.parent.GetNamespace() != g.GetNamespace():
 			p.root().at("tls.clientValidation").recordLoss("a Gateway validates the clients of all HTTPS listeners " +
 				"of a port alike. Give the listener " + l.name + " a port or a Gateway of its own")
-			l.denial = "the listener " + l.name + " would accept clients without a certificate"
+			l.denyReason = "the listener " + l.name + " would accept clients without a certificate"
 		case seen[l.port] != "":
-			ports = append(ports, Map{"port": number(l.port), "tls": Map{"validation": p.validation}})
+			ports = append(ports, Map{"port": atoi(l.port), "tls": Map{"validation": p.validation}})
 			seen[l.port] = ""
 		}
 	}
 	return ports
 }
 
-// validates reports whether a ClientTrafficPolicy validates the clients of a Gateway's port.
-func (p *parent) validates(port string) bool {
-	return slices.ContainsFunc(p.validated, func(entry Map) bool { return text(entry["port"]) == port })
+// validatesClientsOn reports whether a ClientTrafficPolicy validates client certificates on a port of the Gateway.
+func (p *parent) validatesClientsOn(port string) bool {
+	return slices.ContainsFunc(p.perPortTLS, func(entry Map) bool { return text(entry["port"]) == port })
 }
 
-// obstacleToHTTP3 returns why Fleetgate would refuse the HTTP/3 that a Gateway asks for, "" if it would not.
-func obstacleToHTTP3(g *parent, fleet Map) string {
+// http3Problem returns why Fleetgate would reject HTTP/3 for the Gateway. It returns "" if HTTP/3 is off or valid.
+func http3Problem(g *parent, fleet Map) string {
 	const outcome = ", so clients use TCP. "
 	switch {
 	case fleet["http3"] == nil:
@@ -149,7 +154,7 @@ func obstacleToHTTP3(g *parent, fleet Map) string {
 	for _, l := range listeners {
 		switch {
 		case l.protocol != "HTTPS":
-		case g.validates(l.port) || valueAt(g.spec, "tls", "frontend") != nil:
+		case g.validatesClientsOn(l.port) || valueAt(g.spec, "tls", "frontend") != nil:
 			return "certificates of clients are not validated over QUIC" + outcome + "Give " + l.name +
 				" a Gateway of its own"
 		case slices.ContainsFunc(listeners, func(other *listener) bool {
@@ -161,13 +166,14 @@ func obstacleToHTTP3(g *parent, fleet Map) string {
 	return ""
 }
 
-// earlyDenial returns why a listener cannot do without the early changes of headers, "" if its rules can make them.
-func (c *converter) earlyDenial(l *listener, p *client) string {
+// earlyHeaderDenyReason returns why a listener must deny requests without earlyRequestHeaders. It returns "" if the
+// listener's rules can make the same header changes.
+func (c *converter) earlyHeaderDenyReason(l *listener, p *clientPolicy) string {
 	if !l.isHTTP() {
 		return ""
 	}
 	for _, name := range changedHeaders(p.requestHeaders) {
-		uses := func(r *route) bool { return r.matchesOn(name) || c.policiesUse(r, l, name) }
+		uses := func(r *route) bool { return r.matchesOnHeader(name) || c.policiesUseHeader(r, l, name) }
 		if slices.ContainsFunc(l.routes, uses) {
 			p.root().at("headers.earlyRequestHeaders").recordLoss("a rule changes headers after its match and its " +
 				"checks, and these use " + name + ". Let them use a header that clients may send")

@@ -9,26 +9,26 @@ import (
 	"strings"
 )
 
-// match is the match of an HTTPRoute's rule, with its defaults. Its fields are exported for the key of a plan.
+// match is an HTTPRoute match with defaults applied. Its fields are exported so that routePlan.key can marshal them.
 type match struct {
 	Path           condition
-	Method         string               // "" = any
-	Headers, Query map[string]condition // by name; those of headers in lower case
+	Method         string               // empty matches any method
+	Headers, Query map[string]condition // keyed by name; header names are lowercase
 }
 
-// condition is what a path, a header or a parameter must be.
+// condition is the match type and value for a path, a header or a query parameter.
 type condition struct{ Type, Value string }
 
-var everything = matchOf(nil)
+var matchAll = parseMatch(nil)
 
-func matchOf(spec Map) match {
+func parseMatch(spec Map) match {
 	m := match{Method: text(spec["method"]), Headers: map[string]condition{}, Query: map[string]condition{},
 		Path: condition{cmp.Or(text(valueAt(spec, "path", "type")), "PathPrefix"),
 			cmp.Or(text(valueAt(spec, "path", "value")), "/")}}
 	if m.Path.Type == "PathPrefix" {
 		m.Path.Value = cmp.Or(strings.TrimSuffix(m.Path.Value, "/"), "/")
 	}
-	// Of two conditions for one name, the first counts.
+	// Iterate backward, because the first condition for a name wins.
 	for _, h := range slices.Backward(mapsIn(spec["headers"])) {
 		m.Headers[strings.ToLower(text(h["name"]))] = condition{cmp.Or(text(h["type"]), "Exact"), text(h["value"])}
 	}
@@ -38,18 +38,18 @@ func matchOf(spec Map) match {
 	return m
 }
 
-// matchesOf returns the matches of a rule, of which there is at least one.
+// matchesOf returns the matches of a rule. A rule without matches yields matchAll.
 func matchesOf(rule Map) (all []match) {
 	for _, spec := range mapsIn(rule["matches"]) {
-		all = append(all, matchOf(spec))
+		all = append(all, parseMatch(spec))
 	}
 	if all == nil {
-		return []match{everything}
+		return []match{matchAll}
 	}
 	return all
 }
 
-// spec returns the match as a rule has it.
+// spec returns the match in the form of an HTTPRouteMatch.
 func (m match) spec() Map {
 	list := func(conditions map[string]condition) (out []Map) {
 		for _, name := range slices.Sorted(maps.Keys(conditions)) {
@@ -61,27 +61,29 @@ func (m match) spec() Map {
 		"headers": list(m.Headers), "queryParams": list(m.Query)})
 }
 
-// relation says whether a request can have two matches. The greatest relation of their parts is that of the whole.
-type relation int
+// matchRelation says whether one request can satisfy two matches. The relation of two matches is the maximum of the
+// relations of their paths, headers and queries.
+type matchRelation int
 
 const (
-	overlapping relation = iota
-	unknown              // it may, but no match can say which requests do
+	overlapping matchRelation = iota
+	mayOverlap                // the matches may overlap, but no match can express their intersection
 	disjoint
 )
 
-// and returns the match for the requests that have two matches, if these are overlapping.
-func (m match) and(other match) (match, relation) {
-	path, ofPaths := bothPaths(m.Path, other.Path)
-	headers, ofHeaders := bothLists(m.Headers, other.Headers)
-	query, ofQueries := bothLists(m.Query, other.Query)
+// intersect returns the match for the requests that satisfy both m and other. The match is valid only if the relation
+// is overlapping.
+func (m match) intersect(other match) (match, matchRelation) {
+	path, ofPaths := intersectPaths(m.Path, other.Path)
+	headers, ofHeaders := intersectConditions(m.Headers, other.Headers)
+	query, ofQueries := intersectConditions(m.Query, other.Query)
 	if m.Method != "" && other.Method != "" && m.Method != other.Method {
 		return match{}, disjoint
 	}
 	return match{path, cmp.Or(m.Method, other.Method), headers, query}, max(ofPaths, ofHeaders, ofQueries)
 }
 
-func bothPaths(a, b condition) (condition, relation) {
+func intersectPaths(a, b condition) (condition, matchRelation) {
 	includes := func(wide, narrow condition) bool {
 		return wide == narrow || wide.Type == "PathPrefix" && (wide.Value == "/" ||
 			narrow.Type != "RegularExpression" && strings.HasPrefix(narrow.Value+"/", wide.Value+"/"))
@@ -92,14 +94,14 @@ func bothPaths(a, b condition) (condition, relation) {
 	case includes(b, a):
 		return a, overlapping
 	case a.Type == "RegularExpression" || b.Type == "RegularExpression":
-		return a, unknown
+		return a, mayOverlap
 	}
 	return a, disjoint
 }
 
-// bothLists returns the conditions of both lists. It disregards requests that repeat a name with another value, as
-// Envoy Gateway's limits do.
-func bothLists(a, b map[string]condition) (out map[string]condition, r relation) {
+// intersectConditions merges two sets of conditions. Like Envoy Gateway's rate limits, it disregards requests that
+// repeat a name with a different value.
+func intersectConditions(a, b map[string]condition) (out map[string]condition, r matchRelation) {
 	out = maps.Clone(a)
 	for name, theirs := range b {
 		switch own, has := a[name]; {
@@ -108,7 +110,7 @@ func bothLists(a, b map[string]condition) (out map[string]condition, r relation)
 		case own.Type == "Exact" && theirs.Type == "Exact":
 			r = disjoint
 		default:
-			r = max(r, unknown)
+			r = max(r, mayOverlap)
 		}
 	}
 	return out, r
@@ -119,14 +121,14 @@ func (m match) equal(other match) bool {
 		maps.Equal(m.Query, other.Query)
 }
 
-// covers reports whether each request of another match has this one too.
+// covers reports whether every request that satisfies other also satisfies m.
 func (m match) covers(other match) bool {
-	both, relation := m.and(other)
+	both, relation := m.intersect(other)
 	return relation == overlapping && both.equal(other)
 }
 
-// compare orders matches by the precedence that the Gateway API gives them: the greater one wins. It does not say
-// where a regular expression for a path stands.
+// compare orders matches by Gateway API precedence: the greater match wins. The result is not meaningful for regular
+// expression paths.
 func (m match) compare(other match) int {
 	rank := func(m match) []int {
 		return []int{slices.Index([]string{"Exact"}, m.Path.Type), len(m.Path.Value), min(len(m.Method), 1),

@@ -8,111 +8,115 @@ import (
 	"slices"
 )
 
-// plan is what the policies do to a route on some listeners.
-type plan struct {
-	rules       []rulePlan // at least one
-	inherited   Map        // the TrafficPolicy of the Gateway
-	whole       Map        // the settings of traffic for rules without a policy
-	attachments []attachment
+// routePlan describes how the policies affect a route on a set of listeners.
+type routePlan struct {
+	rules          []rulePlan // never empty
+	gatewayTraffic Map        // spec of the Gateway's TrafficPolicy
+	routeTraffic   Map        // traffic settings for rules without their own policy
+	attachments    []attachment
 }
 
-// rulePlan is what the policies do to a rule.
+// rulePlan describes how the policies affect one rule.
 type rulePlan struct {
-	denial            string
-	access            []*security // SecurityPolicies whose AccessPolicies the rule must name
-	servers           []*security // SecurityPolicies whose ExternalAuth filter the rule needs
-	cors              Map
-	traffic           Map
-	fields            Map // retry and timeouts
-	limits            []limit
-	request, response Map // a RequestHeaderModifier and a ResponseHeaderModifier
+	denyReason                      string
+	access                          []*securityPolicy // SecurityPolicies whose AccessPolicies the rule must refer to
+	externalAuth                    []*securityPolicy // SecurityPolicies whose ExternalAuth filter the rule needs
+	cors                            Map
+	traffic                         Map
+	ruleFields                      Map // retry and timeouts
+	limits                          []limit
+	requestHeaders, responseHeaders Map // a RequestHeaderModifier and a ResponseHeaderModifier
 }
 
-// key returns a text that is equal for plans that result in the same objects.
-func (p *plan) key() string {
-	parts := []any{overriding(p.inherited, p.whole)}
+// key returns a string that is the same for plans that produce the same objects.
+func (p *routePlan) key() string {
+	parts := []any{trafficOverrides(p.gatewayTraffic, p.routeTraffic)}
 	for _, r := range p.rules {
-		parts = append(parts, r.denial, fmt.Sprint(r.access, r.servers), r.cors, overriding(p.whole, r.traffic),
-			r.fields, r.limits, r.request, r.response)
+		parts = append(parts, r.denyReason, fmt.Sprint(r.access, r.externalAuth), r.cors,
+			trafficOverrides(p.routeTraffic, r.traffic), r.ruleFields, r.limits, r.requestHeaders, r.responseHeaders)
 	}
-	return key(parts)
+	return jsonKey(parts)
 }
 
-// String identifies a policy in the key of a plan.
-func (s *security) String() string { return s.object.String() }
+// String returns the policy's kind and name. routePlan.key uses it to identify the policy.
+func (s *securityPolicy) String() string { return s.object.String() }
 
-// planFor returns the plan for a route on a listener, which may be nil.
-func (c *converter) planFor(r *route, l *listener) *plan {
+// planFor returns the plan for a route on a listener. l may be nil.
+func (c *converter) planFor(r *route, l *listener) *routePlan {
 	var scopes []ref
-	p := &plan{}
+	p := &routePlan{}
 	if l != nil {
-		scopes = l.scopes()
-		if l.of.gateway != nil {
-			p.inherited = cmp.Or(c.traffic[refTo(l.of.gateway.Object)], &traffic{}).spec
+		scopes = l.policyTargets()
+		if l.parent.gateway != nil {
+			p.gatewayTraffic = cmp.Or(c.trafficPolicies[refTo(l.parent.gateway.Object)], &traffic{}).spec
 		}
 	}
-	own, above := refTo(r.Object), mostSpecific(c.traffic, scopes...)
-	p.whole = effective(above, c.traffic[own]).spec
-	clients := cmp.Or(mostSpecific(c.clients, scopes...), &client{})
+	own, above := refTo(r.Object), mostSpecific(c.trafficPolicies, scopes...)
+	p.routeTraffic = effectiveTraffic(above, c.trafficPolicies[own]).spec
+	clients := cmp.Or(mostSpecific(c.clientPolicies, scopes...), &clientPolicy{})
 	names := r.ruleNames()
 	if names == nil {
 		names = []string{""}
 	}
 	for _, name := range names {
-		t := effective(above, mostSpecific(c.traffic, own.at(name), own))
-		rule := rulePlan{denial: mostSpecific(c.denied, own.at(name), own), traffic: t.spec, fields: t.rule,
-			limits: t.limits, request: clients.requestHeaders, response: clients.responseHeaders}
-		if t.reader != nil && !r.isStream() {
-			rule.denial = cmp.Or(rule.denial, t.denial)
+		t := effectiveTraffic(above, mostSpecific(c.trafficPolicies, own.withSection(name), own))
+		rule := rulePlan{denyReason: mostSpecific(c.deniedTargets, own.withSection(name), own), traffic: t.spec,
+			ruleFields: t.rule,
+			limits:     t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
+		if t.fieldTracker != nil && !r.isL4() {
+			rule.denyReason = cmp.Or(rule.denyReason, t.denyReason)
 		}
-		if l != nil && l.blind != "" && !r.isStream() && slices.ContainsFunc(t.limits, limit.readsAddresses) {
-			rule.denial = cmp.Or(rule.denial, "a rate limit needs the address of the client, and "+l.blind)
+		if l != nil && l.noClientIPReason != "" && !r.isL4() && slices.ContainsFunc(t.limits, limit.readsAddresses) {
+			rule.denyReason = cmp.Or(rule.denyReason,
+				"a rate limit needs the address of the client, and "+l.noClientIPReason)
 		}
-		c.secure(&rule, l, mostSpecific(c.security, own.at(name), own))
+		c.planSecurity(&rule, l, mostSpecific(c.securityPolicies, own.withSection(name), own))
 		p.rules = append(p.rules, rule)
 	}
 	return p
 }
 
-// effective returns the BackendTrafficPolicy that applies to a rule. Both arguments may be nil.
-func effective(above, own *traffic) *traffic {
-	if own == nil || above == nil || !own.merges {
+// effectiveTraffic returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the rule's
+// own policy. Both may be nil.
+func effectiveTraffic(above, own *traffic) *traffic {
+	if own == nil || above == nil || !own.mergesWithGateway {
 		return cmp.Or(own, above, &traffic{})
 	}
-	out := &traffic{reader: own.reader, spec: merged(above.spec, own.spec), rule: merged(above.rule, own.rule),
-		limits: slices.Concat(above.limits, own.limits)}
-	if above.denial != "" {
-		out.reader = above.reader
+	out := &traffic{fieldTracker: own.fieldTracker, spec: mergeMaps(above.spec, own.spec),
+		rule: mergeMaps(above.rule, own.rule), limits: slices.Concat(above.limits, own.limits)}
+	if above.denyReason != "" {
+		out.fieldTracker = above.fieldTracker
 	}
-	if own.spec["loadBalancing"] != nil { // the fields of two algorithms do not go together
+	if own.spec["loadBalancing"] != nil { // The fields of two algorithms cannot be merged.
 		out.spec["loadBalancing"] = own.spec["loadBalancing"]
 	}
 	return out
 }
 
-// secure adds the SecurityPolicies to the plan of a rule. own is that of the rule or its route. It and l may be nil.
-func (c *converter) secure(rule *rulePlan, l *listener, own *security) {
-	var above *security
+// planSecurity adds the SecurityPolicies to a rule's plan. own is the policy of the rule or its route. Both own and l
+// may be nil.
+func (c *converter) planSecurity(rule *rulePlan, l *listener, own *securityPolicy) {
+	var above *securityPolicy
 	stays := false
-	if l != nil && (own == nil || own.merges) {
-		above, stays = c.inherited(l)
-		stays = stays && !l.of.gateway.pushesDown
+	if l != nil && (own == nil || own.mergesWithParent) {
+		above, stays = c.inheritedSecurity(l)
+		stays = stays && !l.parent.gateway.policiesOnRoutes
 	}
-	for _, s := range []*security{above, own} {
+	for _, s := range []*securityPolicy{above, own} {
 		if s == nil {
 			continue
 		}
 		if s.cors != nil {
-			rule.cors = merged(rule.cors, s.cors)
+			rule.cors = mergeMaps(rule.cors, s.cors)
 		}
-		if s.externalAuth != nil && s.denial == "" {
-			rule.servers = append(rule.servers, s)
+		if s.externalAuth != nil && s.denyReason == "" {
+			rule.externalAuth = append(rule.externalAuth, s)
 		}
 		if s == own || !stays {
 			if l != nil && s == own {
-				rule.denial = cmp.Or(rule.denial, l.misjudges(s))
+				rule.denyReason = cmp.Or(rule.denyReason, l.enforcementProblem(s))
 			}
-			rule.denial = cmp.Or(rule.denial, s.denial)
+			rule.denyReason = cmp.Or(rule.denyReason, s.denyReason)
 			if s.access != nil {
 				rule.access = append(rule.access, s)
 			}

@@ -13,61 +13,62 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// fleetNamespace holds the EnvoyFleets of GatewayClasses. Envoy Gateway's own namespace is deleted after a move.
+// fleetNamespace holds the EnvoyFleets of GatewayClasses. Envoy Gateway's own namespace is not used, because it is
+// deleted after the migration.
 const fleetNamespace = "fleetgate-system"
 
-// class is a GatewayClass of the output. Only the EnvoyFleet of a class may describe the Service, so each EnvoyProxy
-// gets a class, also that of a Gateway.
-type class struct {
-	notes   *convert.Notes
-	name    string
-	fleet   Map
-	written Map // the spec of its EnvoyFleet in the output
-	denial  string
-	tracing *tracing // nil = none
-	merges  field    // mergeGateways of the EnvoyProxy of the GatewayClass
-	// what the EnvoyProxy says about the Service, and only a Gateway can request
+// gatewayClass is a GatewayClass in the output. Only the EnvoyFleet of a class may configure the Service, so each
+// EnvoyProxy gets its own class, even if it belongs to a single Gateway.
+type gatewayClass struct {
+	notes         *convert.Notes
+	name          string
+	fleet         Map
+	writtenFleet  Map // spec of the class's EnvoyFleet in the output
+	denyReason    string
+	tracing       *tracing // nil if tracing is off
+	mergeGateways field    // the mergeGateways field of the GatewayClass's EnvoyProxy
+	// Service settings from the EnvoyProxy that only a Gateway can request in Fleetgate.
 	serviceLabels Map
 	address       string
-	// what its Gateways request
+	// Values that the class's Gateways request, and that the class must therefore allow.
 	addresses, annotations, labels []string
 }
 
 // classOf returns the class for the copy of a Gateway.
-func (c *converter) classOf(g *parent) *class {
+func (c *converter) classOf(g *parent) *gatewayClass {
 	source := ref{kind: "GatewayClass", name: text(g.spec["gatewayClassName"])}
 	o, known := c.in.Get(convert.GatewayGroup, source.kind, "", source.name)
-	spec, _ := nested(o, "spec").(Map)
+	spec, _ := fieldAt(o, "spec").(Map)
 	var proxies []ref
 	if spec["parametersRef"] != nil {
-		proxies = append(proxies, referent(spec["parametersRef"], "", ""))
+		proxies = append(proxies, parseRef(spec["parametersRef"], "", ""))
 	}
 	merges := false
 	if proxies != nil {
 		shared, _ := c.in.Get(group, proxies[0].kind, proxies[0].namespace, proxies[0].name)
-		merges = nested(shared, "spec", "mergeGateways") == true
+		merges = fieldAt(shared, "spec", "mergeGateways") == true
 	}
-	if own := nested(g.Object, "spec", "infrastructure", "parametersRef"); own != nil && merges {
-		if o, found := c.get(referent(own, "", g.GetNamespace())); found {
-			c.out.About(o).NoEffect("", "Envoy Gateway ignores the EnvoyProxy of a Gateway that it merges")
+	if own := fieldAt(g.Object, "spec", "infrastructure", "parametersRef"); own != nil && merges {
+		if o, found := c.get(parseRef(own, "", g.GetNamespace())); found {
+			c.out.NotesFor(o).NoEffect("", "Envoy Gateway ignores the EnvoyProxy of a Gateway that it merges")
 		}
 	} else if own != nil {
-		proxy := referent(own, "", g.GetNamespace())
-		if o, _ := c.get(proxy); cmp.Or(text(nested(o, "spec", "mergeType")), "Replace") == "Replace" {
+		proxy := parseRef(own, "", g.GetNamespace())
+		if o, _ := c.get(proxy); cmp.Or(text(fieldAt(o, "spec", "mergeType")), "Replace") == "Replace" {
 			proxies = nil
 		}
-		proxies, source = append(proxies, proxy), proxy.at(source.name)
+		proxies, source = append(proxies, proxy), proxy.withSection(source.name)
 	}
 	if c.classes[source] != nil {
 		return c.classes[source]
 	}
-	out := &class{notes: c.out.About(g.Object),
+	out := &gatewayClass{notes: c.out.NotesFor(g.Object),
 		fleet: Map{"service": Map{"externalTrafficPolicy": "Local"}, "accessLog": Map{"type": "JSON"}},
 		name:  c.unusedName("GatewayClass", "", c.options.GatewayClass, source.namespace, source.name)}
 	c.classes[source] = out
-	if !known || o.Doubt != "" {
-		out.notes.NotConverted("spec.gatewayClassName", cmp.Or(o.Doubt, "its class is not in the input. Add it"))
-		out.denial = "the GatewayClass is unknown, and may keep the load balancer private"
+	if !known || o.Uncertainty != "" {
+		out.notes.NotConverted("spec.gatewayClassName", cmp.Or(o.Uncertainty, "its class is not in the input. Add it"))
+		out.denyReason = "the GatewayClass is unknown, and may keep the load balancer private"
 	}
 	for _, proxy := range proxies {
 		c.convertProxy(out, proxy, merges)
@@ -75,44 +76,46 @@ func (c *converter) classOf(g *parent) *class {
 	return out
 }
 
-func (c *converter) convertProxy(into *class, proxy ref, merges bool) {
+func (c *converter) convertProxy(into *gatewayClass, proxy ref, merges bool) {
 	o, found := c.get(proxy)
 	if !found {
 		into.notes.NotConverted("", proxy.String()+" is not in the input. Add it")
-		into.denial = proxy.String() + " is unknown, and may keep the load balancer private"
+		into.denyReason = proxy.String() + " is unknown, and may keep the load balancer private"
 		return
 	}
 	const service = "spec.provider.kubernetes.envoyService"
-	spec := c.read(o, service+".patch", service+".annotations", service+".labels", service+".loadBalancer",
+	spec := c.readSpec(o, service+".patch", service+".annotations", service+".labels", service+".loadBalancer",
 		service+".type", service+".allocateLoadBalancerNodePorts", "spec.filterOrder")
 	spec.at("mergeType").take()
 	if merges {
-		into.merges = spec.at("mergeGateways")
-		into.merges.different("the oldest Gateway keeps its kind, and the others become its ListenerSets")
+		into.mergeGateways = spec.at("mergeGateways")
+		into.mergeGateways.markDifferent("the oldest Gateway keeps its kind, and the others become its ListenerSets")
 	} else {
-		spec.at("mergeGateways").needless("only the EnvoyProxy of a GatewayClass merges Gateways")
+		spec.at("mergeGateways").markNoEffect("only the EnvoyProxy of a GatewayClass merges Gateways")
 	}
 	spec.at("provider.type").ignore("Kubernetes")
 	spec.at("routingType").ignore("Endpoint")
-	spec.at("logging").needless("Envoys log warnings and errors")
-	spec.at("telemetry.metrics.prometheus").needless("Envoys always have metrics for Prometheus")
-	// All checks apply in any order, but an authorization server may trust a header that an earlier one sets.
-	if order := spec.at("filterOrder"); !strings.Contains(key(order.value), "ext_authz") {
-		order.forgo("checks run in a fixed order")
+	spec.at("logging").markNoEffect("Envoys log warnings and errors")
+	spec.at("telemetry.metrics.prometheus").markNoEffect("Envoys always have metrics for Prometheus")
+	// The order of checks does not matter, except that an authorization server may trust a header that an earlier
+	// filter sets.
+	if order := spec.at("filterOrder"); !strings.Contains(jsonKey(order.value), "ext_authz") {
+		order.markLostNoDeny("checks run in a fixed order")
 	}
 	k := spec.at("provider.kubernetes")
-	fleet := merged(workload(k), compact(Map{"service": into.convertService(k.at("envoyService"), spec.at("ipFamily")),
+	fleet := mergeMaps(convertWorkload(k), compact(Map{
+		"service":     into.convertService(k.at("envoyService"), spec.at("ipFamily")),
 		"concurrency": spec.at("concurrency").take(), "accessLog": c.accessLog(spec.at("telemetry.accessLog")),
-		"drain": orNil(Map{"timeout": spec.at("shutdown.drainTimeout").text(),
+		"drain": compactOrNil(Map{"timeout": spec.at("shutdown.drainTimeout").text(),
 			"delay": spec.at("shutdown.minDrainDuration").text()})}))
-	spec.keepValid("EnvoyFleet", fleet, func(name string) field { return proxySource(spec, name) })
-	into.override(fleet)
+	spec.dropInvalid("EnvoyFleet", fleet, func(name string) field { return proxySource(spec, name) })
+	into.overrideFleet(fleet)
 	into.tracing = cmp.Or(c.convertTracing(spec.at("telemetry.tracing")), into.tracing)
-	spec.loseRest()
-	into.notes, into.denial = spec.notes, cmp.Or(into.denial, spec.denial)
+	spec.markRestLost()
+	into.notes, into.denyReason = spec.notes, cmp.Or(into.denyReason, spec.denyReason)
 }
 
-// proxySource returns the field of an EnvoyProxy from which a field of an EnvoyFleet comes.
+// proxySource returns the EnvoyProxy field from which the named EnvoyFleet field is converted.
 func proxySource(spec field, name string) field {
 	k := spec.at("provider.kubernetes")
 	switch name {
@@ -134,8 +137,8 @@ func proxySource(spec field, name string) field {
 	return workloadOf(k).at("pod")
 }
 
-// override adds the fields of an EnvoyFleet to those of the class, and removes those that do not go with them.
-func (k *class) override(fleet Map) {
+// overrideFleet merges fleet into the class's EnvoyFleet, and removes existing fields that conflict with fleet.
+func (k *gatewayClass) overrideFleet(fleet Map) {
 	exclusive := []string{"kind", "replicas", "autoscaling"}
 	if slices.ContainsFunc(exclusive, func(name string) bool { return fleet[name] != nil }) {
 		maps.DeleteFunc(k.fleet, func(name string, _ any) bool {
@@ -145,7 +148,7 @@ func (k *class) override(fleet Map) {
 	if fleet["accessLog"] != nil {
 		delete(k.fleet, "accessLog")
 	}
-	k.fleet = merged(k.fleet, fleet)
+	k.fleet = mergeMaps(k.fleet, fleet)
 }
 
 func workloadOf(k field) field {
@@ -155,36 +158,38 @@ func workloadOf(k field) field {
 	return k.at("envoyDeployment")
 }
 
-func workload(k field) Map {
+func convertWorkload(k field) Map {
 	w, out := workloadOf(k), Map{}
 	if hpa := k.at("envoyHpa"); k.at("envoyDaemonSet").isSet() {
 		out["kind"] = "DaemonSet"
-		hpa.needless("a DaemonSet has one Envoy on each node")
+		hpa.markNoEffect("a DaemonSet has one Envoy on each node")
 	} else if hpa.isSet() {
-		w.at("replicas").needless("the autoscaler decides")
+		w.at("replicas").markNoEffect("the autoscaler decides")
 		out["autoscaling"] = compact(Map{"minReplicas": hpa.at("minReplicas").take(),
 			"maxReplicas": hpa.at("maxReplicas").take(), "targetCPUUtilization": cpuTarget(hpa.at("metrics"))})
 	} else {
 		out["replicas"] = w.at("replicas").take()
 	}
 	for _, name := range []string{"image", "imageRepository"} {
-		w.at("container." + name).needless("Envoys run Fleetgate's image")
+		w.at("container." + name).markNoEffect("Envoys run Fleetgate's image")
 	}
-	w.at("strategy").different(ownRollout)
-	w.at("name").needless("Fleetgate names the workload")
-	k.at("envoyPDB").different("a fleet has a disruption budget of Fleetgate's own")
+	w.at("strategy").markDifferent(rolloutMessage)
+	w.at("name").markNoEffect("Fleetgate names the workload")
+	k.at("envoyPDB").markDifferent("a fleet has a disruption budget of Fleetgate's own")
 	for _, name := range []string{"labels", "annotations"} {
-		w.at("pod." + name).lose("move them to spec.infrastructure of the Gateways")
+		w.at("pod." + name).markLost("move them to spec.infrastructure of the Gateways")
 	}
-	out["placement"], out["resources"] = placement(w), w.at("container.resources").take()
-	readRollout(w.at("patch"))
+	out["placement"], out["resources"] = convertPlacement(w), w.at("container.resources").take()
+	reportRolloutFields(w.at("patch"))
 	out["imagePullSecrets"] = w.at("pod.imagePullSecrets").take()
-	w.at("pod.imagePullSecrets").different("the pods run in the namespaces of their Gateways, which need the Secrets")
+	w.at("pod.imagePullSecrets").markDifferent("the pods run in the namespaces of their Gateways, " +
+		"which need the Secrets")
 	return compact(out)
 }
 
-// placement returns that field of an EnvoyFleet. A patch supplies the fields that the pod does not set.
-func placement(workload field) Map {
+// convertPlacement returns the placement field of an EnvoyFleet. If the pod settings omit a field, it is read from the
+// workload's patch.
+func convertPlacement(workload field) Map {
 	out := Map{}
 	for _, name := range []string{"affinity", "nodeSelector", "tolerations", "topologySpreadConstraints",
 		"priorityClassName"} {
@@ -194,24 +199,24 @@ func placement(workload field) Map {
 		}
 		out[name] = f.take()
 		if name == "affinity" || name == "topologySpreadConstraints" {
-			f.different("the pods have other labels, so check its selectors")
+			f.markDifferent("the pods have other labels, so check its selectors")
 		}
 	}
-	return orNil(out)
+	return compactOrNil(out)
 }
 
-// readRollout judges the fields of a workload's patch that concern only how its pods are replaced.
-func readRollout(patch field) {
+// reportRolloutFields records verdicts for the fields of a workload patch that affect only how pods are replaced.
+func reportRolloutFields(patch field) {
 	patch.at("type").take()
 	for _, name := range []string{"strategy", "updateStrategy", "minReadySeconds", "progressDeadlineSeconds",
 		"revisionHistoryLimit"} {
-		patch.at("value.spec." + name).different(ownRollout)
+		patch.at("value.spec." + name).markDifferent(rolloutMessage)
 	}
-	patch.at("value.spec.template.spec.terminationGracePeriodSeconds").different("a pod gets the time that drain " +
+	patch.at("value.spec.template.spec.terminationGracePeriodSeconds").markDifferent("a pod gets the time that drain " +
 		"of the EnvoyFleet needs")
 }
 
-const ownRollout = "pods are replaced by a rolling update of Fleetgate's own"
+const rolloutMessage = "pods are replaced by a rolling update of Fleetgate's own"
 
 func cpuTarget(metrics field) any {
 	for _, m := range metrics.items() {
@@ -223,8 +228,9 @@ func cpuTarget(metrics field) any {
 	return nil
 }
 
-// allow permits all Gateways of a class to request what the spec of one of them requests.
-func (k *class) allow(gateway Map) {
+// allowInfrastructure lets all Gateways of the class request the addresses, annotations and labels that one Gateway's
+// spec requests.
+func (k *gatewayClass) allowInfrastructure(gateway Map) {
 	for _, address := range mapsIn(gateway["addresses"]) {
 		if ip, err := netip.ParseAddr(text(address["value"])); err == nil {
 			k.addresses = append(k.addresses, netip.PrefixFrom(ip, ip.BitLen()).String())
@@ -240,24 +246,24 @@ func (k *class) allow(gateway Map) {
 	k.labels = slices.AppendSeq(k.labels, maps.Keys(labels))
 }
 
-func (c *converter) writeClass(k *class) {
-	if k.written != nil {
+func (c *converter) writeClass(k *gatewayClass) {
+	if k.writtenFleet != nil {
 		return
 	}
-	fleet := compact(merged(k.fleet, nil))
+	fleet := compact(mergeMaps(k.fleet, nil))
 	allowed := Map{"addresses": sortedSet(k.addresses), "annotations": sortedSet(k.annotations)}
-	// A list of labels replaces the default, which allows most.
+	// An explicit list of labels replaces the default, which allows most labels.
 	if slices.ContainsFunc(k.labels, func(name string) bool { return !new(v1alpha1.Allowed).Label(name) }) {
 		allowed["labels"] = sortedSet(k.labels)
 	}
-	if orNil(allowed) != nil {
+	if compactOrNil(allowed) != nil {
 		fleet["allowed"] = allowed
 	}
 	if service := fleet["service"].(Map); service["type"] == "ClusterIP" {
 		delete(service, "externalTrafficPolicy")
 	}
-	k.written = fleet
-	c.add(k.notes, convert.Fleetgate, "EnvoyFleet", fleetNamespace, k.name, fleet)
+	k.writtenFleet = fleet
+	c.add(k.notes, convert.FleetgateAPI, "EnvoyFleet", fleetNamespace, k.name, fleet)
 	c.add(k.notes, convert.GatewayAPI, "GatewayClass", "", k.name, Map{
 		"controllerName": convert.ControllerName,
 		"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet", "namespace": fleetNamespace,

@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// servers returns the references to the servers of a setting, in either spelling.
-func servers(f field) []field {
+// serverRefs returns the backend references of a setting, from both backendRefs and backendRef.
+func serverRefs(f field) []field {
 	all := f.at("backendRefs").items()
 	if one := f.at("backendRef"); one.isSet() {
 		all = append(all, one)
@@ -17,43 +17,44 @@ func servers(f field) []field {
 	return all
 }
 
-// usableIn reports whether objects of a namespace can refer to the backend. An XBackend serves only its own namespace,
-// and a copy of it could not read its authorities.
-func (b *backend) usableIn(namespace string) bool {
-	return namespace == b.namespace || valueAt(b.external, "tls", "validation", "caCertificateRefs") == nil
+// isUsableIn reports whether objects in a namespace can refer to the backend. An XBackend can be used only in its own
+// namespace, and a copy in another namespace could not read the CA certificates.
+func (b *backend) isUsableIn(namespace string) bool {
+	return namespace == b.namespace || valueAt(b.xBackendSpec, "tls", "validation", "caCertificateRefs") == nil
 }
 
-// refer returns a reference to a backend for objects of a kind, and adds the ReferenceGrant or XBackend that it needs.
-func (c *converter) refer(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
-	if b.external == nil {
-		c.grant(n, fromGroup, fromKind, namespace, b.group, b.ref)
-		return compact(Map{"group": b.group, "kind": unless(b.kind, "Service"), "name": b.name, "port": b.port,
-			"namespace": unless(b.namespace, namespace)})
+// backendRef returns a reference to b for objects of the kind fromKind. It adds any ReferenceGrant or XBackend that the
+// reference needs.
+func (c *converter) backendRef(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
+	if b.xBackendSpec == nil {
+		c.addGrant(n, fromGroup, fromKind, namespace, b.group, b.ref)
+		return compact(Map{"group": b.group, "kind": omitDefault(b.kind, "Service"), "name": b.name, "port": b.port,
+			"namespace": omitDefault(b.namespace, namespace)})
 	}
-	k := namespace + key(b.external) + b.name
-	if c.externals[k] == "" {
-		c.externals[k] = c.unusedName("XBackend", namespace, b.name)
-		c.add(b.notes, experimentalAPI, "XBackend", namespace, c.externals[k], b.external)
+	k := namespace + jsonKey(b.xBackendSpec) + b.name
+	if c.xBackendNames[k] == "" {
+		c.xBackendNames[k] = c.unusedName("XBackend", namespace, b.name)
+		c.add(b.notes, experimentalAPI, "XBackend", namespace, c.xBackendNames[k], b.xBackendSpec)
 	}
-	return Map{"group": b.group, "kind": b.kind, "name": c.externals[k]}
+	return Map{"group": b.group, "kind": b.kind, "name": c.xBackendNames[k]}
 }
 
-// unless returns a value, or "" if it is the default.
-func unless(value, usual string) string {
+// omitDefault returns value, or "" if value is the default.
+func omitDefault(value, usual string) string {
 	if value == usual {
 		return ""
 	}
 	return value
 }
 
-// grant lets objects of a kind refer to an object in another namespace.
-func (c *converter) grant(n *convert.Notes, fromGroup, fromKind, namespace, toGroup string, to ref) {
+// addGrant adds a ReferenceGrant that lets objects of a kind refer to an object in another namespace.
+func (c *converter) addGrant(n *convert.Notes, fromGroup, fromKind, namespace, toGroup string, to ref) {
 	if to.namespace == namespace {
 		return
 	}
-	k := key([]string{fromKind, namespace, to.String()})
-	if !c.granted[k] {
-		c.granted[k] = true
+	k := jsonKey([]string{fromKind, namespace, to.String()})
+	if !c.addedGrants[k] {
+		c.addedGrants[k] = true
 		c.add(n, convert.GatewayGroup+"/v1beta1", "ReferenceGrant", to.namespace,
 			c.unusedName("ReferenceGrant", to.namespace, to.name, "from", namespace, fromKind), Map{
 				"from": []Map{{"group": fromGroup, "kind": fromKind, "namespace": namespace}},
@@ -62,10 +63,11 @@ func (c *converter) grant(n *convert.Notes, fromGroup, fromKind, namespace, toGr
 	n.Different("", "a new ReferenceGrant lets every "+fromKind+" of "+namespace+" refer to "+to.String())
 }
 
-// isGranted reports whether objects of a kind may refer to another one.
+// isGranted reports whether objects of a kind in a namespace may refer to the target object, according to the input's
+// ReferenceGrants.
 func (c *converter) isGranted(fromGroup, fromKind, namespace string, to ref) bool {
 	for _, grant := range c.in.All(convert.GatewayGroup, "ReferenceGrant") {
-		if grant.GetNamespace() != to.namespace || grant.Doubt != "" {
+		if grant.GetNamespace() != to.namespace || grant.Uncertainty != "" {
 			continue
 		}
 		spec, _ := grant.Object["spec"].(Map)

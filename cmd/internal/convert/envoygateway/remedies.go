@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// remedies says what to do about fields that Fleetgate has no counterpart for, by the last key of their path.
+// remedies holds advice for the fields that have no counterpart in Fleetgate, keyed by the last element of their path.
 var remedies = map[string]string{
 	"csrf":                "check the header Origin in the application, or in a server of forward authentication",
 	"faultInjection":      "inject faults in the backend, or with a rule that has a directResponse",
@@ -39,8 +39,8 @@ func remedyFor(path string) string {
 	return "Fleetgate has no such setting. Check whether you can do without it"
 }
 
-// sources has, for fields of a TrafficPolicy, an EnvoyFleet and a rule, the field from which they come.
-var sources = map[string]string{"connectionLimit": "connection.connectionLimit", "clientTimeouts": "timeout",
+// sourcePaths maps fields of a TrafficPolicy, an EnvoyFleet or a rule to the Envoy Gateway fields that they come from.
+var sourcePaths = map[string]string{"connectionLimit": "connection.connectionLimit", "clientTimeouts": "timeout",
 	"headers":                  "headers.withUnderscoresAction",
 	"forwardClientCertificate": "headers.xForwardedClientCert", "loadBalancing": "loadBalancer",
 	"healthCheck": "healthCheck.active", "outlierDetection": "healthCheck.passive", "errorPages": "responseOverride",
@@ -48,10 +48,10 @@ var sources = map[string]string{"connectionLimit": "connection.connectionLimit",
 	"connectionIdleTimeout": "timeout.http.connectionIdleTimeout",
 	"streamIdleTimeout":     "timeout.http.streamIdleTimeout", "timeouts": "timeout.http.requestTimeout"}
 
-// source returns the field of a policy's spec from which a converted field comes.
-func (f field) source(name string) field {
+// sourceField returns the field of a policy's spec from which the named output field is converted.
+func (f field) sourceField(name string) field {
 	if older := f.at("enableProxyProtocol"); name == "proxyProtocol" && older.isSet() && !f.at(name).isSet() {
 		return older
 	}
-	return f.at(cmp.Or(sources[name], name))
+	return f.at(cmp.Or(sourcePaths[name], name))
 }

@@ -95,7 +95,7 @@ func (e example) checkTranslation(t *testing.T, result *convert.Result) string {
 			}
 		})
 	}
-	return key(out.Fleets)
+	return jsonKey(out.Fleets)
 }
 
 // object returns a manifest. name is NAME or NAMESPACE/NAME.

@@ -23,9 +23,9 @@ type route struct {
 
 // attachment is a listener that a parentRef selects.
 type attachment struct {
-	parentRef int       // the index
-	listener  *listener // nil if the parent is not in the input, or has no such listener
-	unknown   bool      // the parent is not in the input
+	parentRefIndex int       // index into the route's parentRefs
+	listener       *listener // nil if the parent is not in the input, or has no such listener
+	parentUnknown  bool      // the parent is not in the input
 }
 
 func (r *route) listeners() (out []*listener) {
@@ -37,7 +37,7 @@ func (r *route) listeners() (out []*listener) {
 	return out
 }
 
-// ruleNames returns the name of each rule, "" for one without.
+// ruleNames returns the name of each rule, with "" for an unnamed rule.
 func (r *route) ruleNames() (names []string) {
 	for _, rule := range mapsIn(r.spec["rules"]) {
 		names = append(names, text(rule["name"]))
@@ -45,16 +45,16 @@ func (r *route) ruleNames() (names []string) {
 	return names
 }
 
-// scopes returns all that a policy may target to apply to a rule of the route on a listener.
-func (r *route) scopes(l *listener) []ref {
-	all := append(l.scopes(), refTo(r.Object))
+// policyTargets returns all targets through which a policy can apply to the route's rules on a listener.
+func (r *route) policyTargets(l *listener) []ref {
+	all := append(l.policyTargets(), refTo(r.Object))
 	for _, name := range r.ruleNames() {
-		all = append(all, refTo(r.Object).at(name))
+		all = append(all, refTo(r.Object).withSection(name))
 	}
 	return all
 }
 
-func (r *route) isStream() bool { return r.GetKind() != "HTTPRoute" && r.GetKind() != "GRPCRoute" }
+func (r *route) isL4() bool { return r.GetKind() != "HTTPRoute" && r.GetKind() != "GRPCRoute" }
 
 func (c *converter) findRoutes() {
 	for _, kind := range routeKinds {
@@ -68,41 +68,42 @@ func (c *converter) findRoutes() {
 				l.routes = append(l.routes, r)
 			}
 			if r.attachments != nil {
-				c.routes, c.names[refTo(o).String()] = append(c.routes, r), true
+				c.routes, c.knownTargets[refTo(o).String()] = append(c.routes, r), true
 			}
 		}
 	}
 }
 
 func (c *converter) attachments(r *route, index int, reference Map) (out []attachment) {
-	target := referent(reference, "Gateway", r.GetNamespace())
-	p := c.parents[target.at("")]
+	target := parseRef(reference, "Gateway", r.GetNamespace())
+	p := c.parents[target.withSection("")]
 	if target.kind == "XListenerSet" {
-		c.out.About(r.Object).NotConverted("spec.parentRefs", target.String()+" is of an experimental kind that has "+
-			"been replaced. Make it a ListenerSet, and convert again")
+		c.out.NotesFor(r.Object).NotConverted("spec.parentRefs", target.String()+" is of an experimental "+
+			"kind that has been replaced. Make it a ListenerSet, and convert again")
 	}
-	if p == nil && (c.isKnown(target) || target.kind != "Gateway" && target.kind != "ListenerSet") {
-		return nil // another controller serves it
+	if p == nil && (c.isInInput(target) || target.kind != "Gateway" && target.kind != "ListenerSet") {
+		return nil // Another controller serves the parent.
 	}
-	if p == nil && r.Source == "" { // a cluster has no other parents
-		c.out.About(r.Object).NoEffect("spec.parentRefs", target.String()+" does not exist")
+	if p == nil && r.Source == "" { // The input is a whole cluster, so the parent does not exist.
+		c.out.NotesFor(r.Object).NoEffect("spec.parentRefs", target.String()+" does not exist")
 		return nil
 	}
 	for _, l := range cmp.Or(p, &parent{}).listeners {
-		if cmp.Or(target.section, l.name) == l.name && cmp.Or(text(reference["port"]), l.port) == l.port && r.fits(l) {
-			out = append(out, attachment{parentRef: index, listener: l})
+		if cmp.Or(target.section, l.name) == l.name && cmp.Or(text(reference["port"]), l.port) == l.port &&
+			r.canAttachTo(l) {
+			out = append(out, attachment{parentRefIndex: index, listener: l})
 		}
 	}
 	if out == nil {
-		return []attachment{{parentRef: index, unknown: p == nil}}
+		return []attachment{{parentRefIndex: index, parentUnknown: p == nil}}
 	}
 	return out
 }
 
-// fits reports whether the protocol and the hostname of a listener suit the route.
-func (r *route) fits(l *listener) bool {
+// canAttachTo reports whether a listener's protocol and hostname are compatible with the route.
+func (r *route) canAttachTo(l *listener) bool {
 	protocols := map[string][]string{"TLSRoute": {"TLS"}, "TCPRoute": {"TCP", "TLS"}, "UDPRoute": {"UDP"}}[r.GetKind()]
-	if !r.isStream() {
+	if !r.isL4() {
 		protocols = []string{"HTTP", "HTTPS"}
 	}
 	hostnames, _ := r.spec["hostnames"].([]any)
@@ -112,22 +113,22 @@ func (r *route) fits(l *listener) bool {
 		}))
 }
 
-// writeRoute adds a copy of a route. If its listeners have policies that change it in different ways, it adds one for
-// each way.
+// writeRoute adds a copy of a route. If the policies of its listeners affect the route differently, it adds one copy
+// for each distinct plan.
 func (c *converter) writeRoute(r *route) {
-	var plans []*plan
-	byKey := map[string]*plan{}
+	var plans []*routePlan
+	byKey := map[string]*routePlan{}
 	for _, a := range r.attachments {
 		p := c.planFor(r, a.listener)
-		// Only the copy for an unknown parent denies.
-		if k := fmt.Sprint(a.unknown, p.key()); byKey[k] == nil {
+		// An unknown parent gets a separate copy, so that only that copy denies requests.
+		if k := fmt.Sprint(a.parentUnknown, p.key()); byKey[k] == nil {
 			byKey[k], plans = p, append(plans, p)
 		} else {
 			p = byKey[k]
 		}
 		p.attachments = append(p.attachments, a)
 	}
-	n := c.out.About(r.Object)
+	n := c.out.NotesFor(r.Object)
 	if len(plans) > 1 {
 		n.Different("spec.parentRefs", fmt.Sprintf("its listeners have different policies, so there are %d copies",
 			len(plans)))
@@ -137,28 +138,28 @@ func (c *converter) writeRoute(r *route) {
 	}
 }
 
-func (c *converter) writeCopy(n *convert.Notes, r *route, p *plan) {
+func (c *converter) writeCopy(n *convert.Notes, r *route, p *routePlan) {
 	copied := convert.Copy(r.Object)
-	name := c.unusedName(r.GetKind(), r.GetNamespace(), r.GetName(), suffix)
+	name := c.unusedName(r.GetKind(), r.GetNamespace(), r.GetName(), copySuffix)
 	copied.SetName(name)
 	copied.SetAPIVersion(convert.GatewayAPI)
 	copied.SetLabels(labels.Merge(copied.GetLabels(), labels.Set{copyLabel: "envoy-gateway"}))
-	spec := copied.Object["spec"].(Map) // it has parentRefs
+	spec := copied.Object["spec"].(Map) // The spec exists, because the route has parentRefs.
 	var denial string
 	spec["parentRefs"], denial = c.parentRefs(n, r, p.attachments)
-	if r.Doubt != "" {
-		n.NotConverted("", r.Doubt)
+	if r.Uncertainty != "" {
+		n.NotConverted("", r.Uncertainty)
 		denial = r.String() + " may be different in the cluster"
 	}
 	if r.GetKind() == "TLSRoute" && spec["hostnames"] == nil {
 		inheritHostnames(n, spec, p.attachments)
 	}
-	w := ruleWriter{converter: c, notes: n, route: r, name: name, written: map[string]string{}}
-	if spec["rules"] == nil && !r.isStream() {
+	w := ruleWriter{converter: c, notes: n, route: r, copyName: name, sharedNames: map[string]string{}}
+	if spec["rules"] == nil && !r.isL4() {
 		spec["rules"] = []any{Map{}}
 	}
-	parts := w.divideAll(p)
-	var rules [][]Map // what each rule becomes
+	parts := w.splitRules(p)
+	var rules [][]Map // the output rules for each input rule
 	for i, rule := range mapsIn(spec["rules"]) {
 		rules = append(rules, w.write(i, rule, p.rules[i], parts[i], denial))
 	}
@@ -166,27 +167,27 @@ func (c *converter) writeCopy(n *convert.Notes, r *route, p *plan) {
 		spec["rules"] = slices.Concat(rules...)
 	}
 	n.Add(copied)
-	if !r.isStream() {
+	if !r.isL4() {
 		w.writeTrafficPolicies(p, rules)
 	}
 }
 
-// writeTrafficPolicies adds those of a route's copy and of its rules.
-func (w ruleWriter) writeTrafficPolicies(p *plan, rules [][]Map) {
+// writeTrafficPolicies adds the TrafficPolicies for a route's copy and for its rules.
+func (w ruleWriter) writeTrafficPolicies(p *routePlan, rules [][]Map) {
 	kind, namespace := w.route.GetKind(), w.route.GetNamespace()
-	if own := overriding(p.inherited, p.whole); len(own) > 0 {
-		w.writeTraffic(w.notes, namespace, w.name, own, convert.Target(kind, w.name, ""))
+	if own := trafficOverrides(p.gatewayTraffic, p.routeTraffic); len(own) > 0 {
+		w.writeTraffic(w.notes, namespace, w.copyName, own, convert.Target(kind, w.copyName, ""))
 	}
 	for i, parts := range rules {
 		for _, rule := range parts {
-			if own, name := overriding(p.whole, p.rules[i].traffic), text(rule["name"]); len(own) > 0 {
-				w.writeTraffic(w.notes, namespace, w.name+"-"+name, own, convert.Target(kind, w.name, name))
+			if own, name := trafficOverrides(p.routeTraffic, p.rules[i].traffic), text(rule["name"]); len(own) > 0 {
+				w.writeTraffic(w.notes, namespace, w.copyName+"-"+name, own, convert.Target(kind, w.copyName, name))
 			}
 		}
 	}
 }
 
-// inheritHostnames gives a TLSRoute the hostnames of its listeners. Only the version v1alpha2 allowed none.
+// inheritHostnames gives a TLSRoute the hostnames of its listeners. Only v1alpha2 allowed a TLSRoute without hostnames.
 func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	var hostnames []string
 	for _, a := range attachments {
@@ -199,25 +200,26 @@ func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	spec["hostnames"] = sortedSet(hostnames)
 }
 
-// parentRefs returns the references to some listeners of a route, and why requests must be denied, if they must.
+// parentRefs returns the parentRefs for the given attachments of a route. If requests must be denied, it also returns
+// the reason.
 func (c *converter) parentRefs(n *convert.Notes, r *route, attachments []attachment) (out []Map, denial string) {
 	count := func(all []attachment, index int) int {
-		return len(slices.DeleteFunc(slices.Clone(all), func(a attachment) bool { return a.parentRef != index }))
+		return len(slices.DeleteFunc(slices.Clone(all), func(a attachment) bool { return a.parentRefIndex != index }))
 	}
 	for i, a := range attachments {
-		reference := merged(mapsIn(r.spec["parentRefs"])[a.parentRef], nil)
-		if count(attachments, a.parentRef) < count(r.attachments, a.parentRef) {
+		reference := mergeMaps(mapsIn(r.spec["parentRefs"])[a.parentRefIndex], nil)
+		if count(attachments, a.parentRefIndex) < count(r.attachments, a.parentRefIndex) {
 			reference["sectionName"] = a.listener.name
-		} else if i > 0 && attachments[i-1].parentRef == a.parentRef {
+		} else if i > 0 && attachments[i-1].parentRefIndex == a.parentRefIndex {
 			continue
 		}
-		denial = cmp.Or(c.repoint(n, reference, r.GetNamespace()), denial)
+		denial = cmp.Or(c.retargetParentRef(n, reference, r.GetNamespace()), denial)
 		out = append(out, reference)
 	}
 	return out, denial
 }
 
-func number(digits string) int {
-	n, _ := strconv.Atoi(digits) // the schema refuses 0
+func atoi(digits string) int {
+	n, _ := strconv.Atoi(digits) // An error yields 0, which the schema rejects.
 	return n
 }

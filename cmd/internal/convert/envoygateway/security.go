@@ -9,28 +9,28 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// security is a converted SecurityPolicy.
-type security struct {
-	*reader
-	merges bool // the policy merges with the Gateway's instead of replacing it
-	access Map  // the spec of an AccessPolicy without targets, nil = it needs none
-	// local is set if access names a Secret or a ConfigMap, and so works only in the policy's namespace.
-	local        bool
-	keys         string // a JSON Web Key Set for a ConfigMap, "" = none
-	cors         Map
-	externalAuth Map               // the filter for the rules, without its server
-	server       *backend          // what externalAuth or access asks; nil = nothing
-	written      map[string]string // the names of its AccessPolicies for rules, by namespace
+// securityPolicy is a converted SecurityPolicy.
+type securityPolicy struct {
+	*fieldTracker
+	mergesWithParent bool // the policy merges with the Gateway's policy instead of replacing it
+	access           Map  // spec of an AccessPolicy without targets, or nil if none is needed
+	// namespaceBound is set if access refers to a Secret or a ConfigMap, and so works only in the policy's namespace.
+	namespaceBound    bool
+	inlineJWKS        string // a JSON Web Key Set to store in a ConfigMap, or ""
+	cors              Map
+	externalAuth      Map               // the ExternalAuth filter for the rules, without its backendRef
+	authServer        *backend          // the authorization server of externalAuth or access, or nil
+	accessPolicyNames map[string]string // names of the AccessPolicies that rules refer to, by namespace
 }
 
-func (c *converter) convertSecurity(o convert.Object) (*security, field) {
-	spec := c.read(o, "spec")
-	restricts := spec.restricts
-	spec.restricts = func(path string) bool { return restricts(path) && !isWithin(path, "spec.cors") }
-	s := &security{reader: spec.reader, merges: spec.at("mergeType").isSet(), cors: cors(spec.at("cors")),
-		written: map[string]string{}}
-	spec.at("mergeType").different("requests pass the checks of both policies, also where they set the same field")
-	methods := compact(Map{"basic": s.basic(spec.at("basicAuth")), "apiKey": s.apiKey(spec.at("apiKeyAuth")),
+func (c *converter) convertSecurity(o convert.Object) (*securityPolicy, field) {
+	spec := c.readSpec(o, "spec")
+	restricts := spec.restrictsAccess
+	spec.restrictsAccess = func(path string) bool { return restricts(path) && !isWithin(path, "spec.cors") }
+	s := &securityPolicy{fieldTracker: spec.fieldTracker, mergesWithParent: spec.at("mergeType").isSet(),
+		cors: cors(spec.at("cors")), accessPolicyNames: map[string]string{}}
+	spec.at("mergeType").markDifferent("requests pass the checks of both policies, also where they set the same field")
+	methods := compact(Map{"basic": s.basicAuth(spec.at("basicAuth")), "apiKey": s.apiKey(spec.at("apiKeyAuth")),
 		"forward": c.extAuth(s, spec.at("extAuth"))})
 	if oidc := spec.at("oidc"); oidc.isSet() {
 		methods["oidc"] = s.oidc(oidc, spec.at("jwt"))
@@ -38,14 +38,14 @@ func (c *converter) convertSecurity(o convert.Object) (*security, field) {
 		methods["jwt"] = c.jwt(s, jwt, spec.at("authorization"))
 	}
 	tokens, _ := methods["jwt"].(Map)
-	s.access = orNil(merged(Map{"authentication": orNil(methods)}, authorization(spec.at("authorization"), tokens)))
+	s.access = compactOrNil(mergeMaps(Map{"authentication": compactOrNil(methods)}, authorization(spec.at("authorization"), tokens)))
 	if len(methods) > 1 {
-		spec.lose("an AccessPolicy demands one way to authenticate. Write one for each, and name them in the rules")
-	} else if s.access != nil && s.denial == "" {
-		spec.check("AccessPolicy", s.accessVia(trialServer()))
+		spec.markLost("an AccessPolicy demands one way to authenticate. Write one for each, and name them in the rules")
+	} else if s.access != nil && s.denyReason == "" {
+		spec.validate("AccessPolicy", s.accessSpec(placeholderServer()))
 	}
-	if s.externalAuth != nil && s.denial == "" {
-		spec.at("extAuth").check("HTTPRoute", Map{"filters": []Map{s.filterVia(trialServer())}})
+	if s.externalAuth != nil && s.denyReason == "" {
+		spec.at("extAuth").validate("HTTPRoute", Map{"filters": []Map{s.externalAuthFilter(placeholderServer())}})
 	}
 	return s, spec
 }
@@ -60,7 +60,7 @@ func cors(f field) Map {
 			strings.HasPrefix(value, "https://") {
 			origins = append(origins, value)
 		} else {
-			origin.lose("an origin has the scheme http or https. Let the backend answer the preflights of this one")
+			origin.markLost("an origin has the scheme http or https. Let the backend answer the preflights of this one")
 		}
 	}
 	out := compact(Map{"allowOrigins": corsList(origins), "allowMethods": corsList(f.at("allowMethods").texts()),
@@ -69,17 +69,17 @@ func cors(f field) Map {
 		"allowCredentials": f.at("allowCredentials").take(), "maxAge": f.at("maxAge").seconds()})
 	if out["maxAge"] == int64(0) {
 		out["maxAge"] = 1
-		f.at("maxAge").different("it becomes 1s, the shortest that Fleetgate allows")
+		f.at("maxAge").markDifferent("it becomes 1s, the shortest that Fleetgate allows")
 	}
-	if !f.check("RouteFilter", Map{"cors": out}) {
+	if !f.validate("RouteFilter", Map{"cors": out}) {
 		return nil
 	}
-	f.different("each rule gets the filter CORS, and a rule that is added later needs it too. Without maxAge, " +
+	f.markDifferent("each rule gets the filter CORS, and a rule that is added later needs it too. Without maxAge, " +
 		"preflights say 5 s. Responses get Vary: Origin, and lists in headers have no spaces")
 	return out
 }
 
-// corsList returns a list as the schema wants it, with each value once and the wildcard alone.
+// corsList normalizes a list as the schema requires: without duplicates, and with "*" only as the sole element.
 func corsList(values []string) []string {
 	if slices.Contains(values, "*") {
 		return []string{"*"}
@@ -87,55 +87,56 @@ func corsList(values []string) []string {
 	return distinct(values)
 }
 
-// secret returns a reference to a Secret, which must be in the policy's namespace.
-func (s *security) secret(f field) Map {
-	s.local = true
+// secretRef returns a reference to a Secret, which must be in the policy's namespace.
+func (s *securityPolicy) secretRef(f field) Map {
+	s.namespaceBound = true
 	f.at("group").ignore("")
 	f.at("kind").ignore("Secret")
 	if namespace := f.at("namespace").text(); namespace != "" && namespace != s.object.GetNamespace() {
-		f.lose("a policy reads Secrets of its own namespace. Copy the Secret, and convert again")
+		f.markLost("a policy reads Secrets of its own namespace. Copy the Secret, and convert again")
 	}
 	return Map{"name": f.at("name").text()}
 }
 
-func (s *security) basic(f field) Map {
+func (s *securityPolicy) basicAuth(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
-	out := compact(Map{"secretRef": merged(s.secret(f.at("users")), Map{"key": ".htpasswd"}),
+	out := compact(Map{"secretRef": mergeMaps(s.secretRef(f.at("users")), Map{"key": ".htpasswd"}),
 		"userHeader": f.at("forwardUsernameHeader").text(), "forwardCredentials": true})
-	f.different("the realm is Restricted instead of the URL, and a 401 has another body")
+	f.markDifferent("the realm is Restricted instead of the URL, and a 401 has another body")
 	return out
 }
 
-func (s *security) apiKey(f field) Map {
+func (s *securityPolicy) apiKey(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	secrets := f.at("credentialRefs").items()
 	if secrets == nil {
-		f.lose("it names no Secret. Add one, and convert again")
+		f.markLost("it names no Secret. Add one, and convert again")
 		return nil
 	}
 	for _, other := range secrets[1:] {
-		other.forgo("its keys are refused, since an AccessPolicy reads one Secret. Add them to the first")
+		other.markLostNoDeny("its keys are refused, since an AccessPolicy reads one Secret. Add them to the first")
 	}
 	var from []Map
 	for _, place := range f.at("extractFrom").items() {
-		from = append(from, places(place, "headers", "params", "cookies")...)
+		from = append(from, credentialSources(place, "headers", "params", "cookies")...)
 	}
-	out := compact(Map{"secretRef": s.secret(secrets[0]), "from": from,
+	out := compact(Map{"secretRef": s.secretRef(secrets[0]), "from": from,
 		"clientHeader": f.at("forwardClientIDHeader").text()})
 	if f.at("sanitize").take() != true {
 		out["forwardCredentials"] = true
 	}
-	f.different("Bearer may precede the key only in Authorization, where it must. A 401 has another body, and " +
+	f.markDifferent("Bearer may precede the key only in Authorization, where it must. A 401 has another body, and " +
 		"WWW-Authenticate")
 	return out
 }
 
-// places returns where a credential may be, from some lists of names.
-func places(f field, lists ...string) (from []Map) {
+// credentialSources converts the named lists of headers, query parameters and cookies into the places from which a
+// credential is read.
+func credentialSources(f field, lists ...string) (from []Map) {
 	for _, list := range lists {
 		kind := map[string]string{"headers": "header", "params": "query", "cookies": "cookie"}[list]
 		for _, name := range f.at(list).texts() {
@@ -145,8 +146,9 @@ func places(f field, lists ...string) (from []Map) {
 	return from
 }
 
-// extAuth returns the forward authentication for a server with a fixed path. For any other, it sets s.externalAuth.
-func (c *converter) extAuth(s *security, f field) Map {
+// extAuth converts external authorization. For a server with a fixed path, it returns the forward authentication of an
+// AccessPolicy. For any other server, it sets s.externalAuth and returns nil.
+func (c *converter) extAuth(s *securityPolicy, f field) Map {
 	if !f.isSet() {
 		return nil
 	}
@@ -154,91 +156,93 @@ func (c *converter) extAuth(s *security, f field) Map {
 	if !service.isSet() {
 		service = f.at("grpc")
 	}
-	s.server = c.server(service)
+	s.authServer = c.authServer(service)
 	headers := f.at("headersToExtAuth").texts()
-	service.at("backendSettings").forgo(serverSettings)
-	f.at("timeout").different("the server has 10 s")
-	f.at("statusOnError").different("requests are refused with Fleetgate's status while the server fails")
-	f.at("failOpen").different("requests are refused while the server fails")
+	service.at("backendSettings").markLostNoDeny(serverSettingsRemedy)
+	f.at("timeout").markDifferent("the server has 10 s")
+	f.at("statusOnError").markDifferent("requests are refused with Fleetgate's status while the server fails")
+	f.at("failOpen").markDifferent("requests are refused while the server fails")
 	if path := service.at("pathOverride"); path.isSet() {
-		path.different("the server is asked with GET, gets more headers, and may answer with any 2xx")
-		s.local = s.local || s.server != nil && !s.server.usableIn("")
+		path.markDifferent("the server is asked with GET, gets more headers, and may answer with any 2xx")
+		s.namespaceBound = s.namespaceBound || s.authServer != nil && !s.authServer.isUsableIn("")
 		return compact(Map{"path": path.text(), "requestHeaders": headers,
 			"responseHeaders": service.at("headersToBackend").texts()})
 	}
 	s.externalAuth = compact(Map{"protocol": "GRPC",
 		"grpc":        compact(Map{"allowedHeaders": headers}),
-		"forwardBody": orNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").take()})})
+		"forwardBody": compactOrNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").take()})})
 	if f.at("http").isSet() {
 		delete(s.externalAuth, "grpc")
 		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").text(),
 			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").texts()})
 	}
-	f.different("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
+	f.markDifferent("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil
 }
 
-// server returns the server of external authorization, or loses the field.
-func (c *converter) server(service field) *backend {
-	all := servers(service)
+// authServer returns the external authorization server. If the server cannot be used, it marks the field as lost.
+func (c *converter) authServer(service field) *backend {
+	all := serverRefs(service)
 	if len(all) != 1 {
-		service.fail("there must be one server. Put one Service in front of them")
+		service.forceMarkLost("there must be one server. Put one Service in front of them")
 		return nil
 	}
 	f, namespace := all[0], service.object.GetNamespace()
 	original, _ := f.take().(Map)
-	if !c.isGranted(group, "SecurityPolicy", namespace, referent(original, "Service", namespace)) {
-		f.lose("no ReferenceGrant in the input allows it. Add the grant to the input")
+	if !c.isGranted(group, "SecurityPolicy", namespace, parseRef(original, "Service", namespace)) {
+		f.markLost("no ReferenceGrant in the input allows it. Add the grant to the input")
 	}
 	b := c.backendOf(original, namespace)
-	if b == nil || !b.usableIn(namespace) || b.unverified {
-		f.lose("its Backend is not converted, is not verified, or has its authorities in another namespace")
+	if b == nil || !b.isUsableIn(namespace) || b.skipsVerify {
+		f.markLost("its Backend is not converted, is not verified, or has its authorities in another namespace")
 	}
 	return b
 }
 
-// filterVia returns the filter ExternalAuth with a reference to its server.
-func (s *security) filterVia(server Map) Map {
-	return Map{"type": "ExternalAuth", "externalAuth": merged(s.externalAuth, Map{"backendRef": server})}
+// externalAuthFilter returns the policy's ExternalAuth filter, with server as its backendRef.
+func (s *securityPolicy) externalAuthFilter(server Map) Map {
+	return Map{"type": "ExternalAuth", "externalAuth": mergeMaps(s.externalAuth, Map{"backendRef": server})}
 }
 
-func (s *security) forwards() bool { return valueAt(s.access, "authentication", "forward") != nil }
+func (s *securityPolicy) hasForwardAuth() bool {
+	return valueAt(s.access, "authentication", "forward") != nil
+}
 
-// accessVia returns the spec of the AccessPolicy, with a reference to its server if it has forward authentication.
-func (s *security) accessVia(server Map) Map {
-	if !s.forwards() {
+// accessSpec returns the spec of the AccessPolicy. If the policy uses forward authentication, server is its backendRef.
+func (s *securityPolicy) accessSpec(server Map) Map {
+	if !s.hasForwardAuth() {
 		return s.access
 	}
-	return merged(s.access, Map{"authentication": Map{"forward": Map{"backendRef": server}}})
+	return mergeMaps(s.access, Map{"authentication": Map{"forward": Map{"backendRef": server}}})
 }
 
-// writeAccess adds the AccessPolicy of a SecurityPolicy to a namespace, and returns its name.
-func (c *converter) writeAccess(s *security, namespace string, targets []Map) string {
-	if name := s.written[namespace]; name != "" && targets == nil {
+// writeAccess adds the AccessPolicy converted from s to a namespace, and returns its name.
+func (c *converter) writeAccess(s *securityPolicy, namespace string, targets []Map) string {
+	if name := s.accessPolicyNames[namespace]; name != "" && targets == nil {
 		return name
 	}
 	name := c.unusedName("AccessPolicy", namespace, s.object.GetName())
 	if targets == nil {
-		s.written[namespace] = name
+		s.accessPolicyNames[namespace] = name
 	}
-	if s.keys != "" && !c.added[ref{"ConfigMap", namespace, s.keysName(), ""}] {
-		c.added[ref{"ConfigMap", namespace, s.keysName(), ""}] = true
-		keys := convert.New("v1", "ConfigMap", namespace, s.keysName(), nil)
-		keys.Object["data"] = Map{"jwks": s.keys}
+	if s.inlineJWKS != "" && !c.added[ref{"ConfigMap", namespace, s.jwksConfigMapName(), ""}] {
+		c.added[ref{"ConfigMap", namespace, s.jwksConfigMapName(), ""}] = true
+		keys := convert.New("v1", "ConfigMap", namespace, s.jwksConfigMapName(), nil)
+		keys.Object["data"] = Map{"jwks": s.inlineJWKS}
 		s.notes.Add(keys)
 	}
 	var server Map
-	if s.forwards() {
-		server = c.refer(s.notes, convert.FleetgateGroup, "AccessPolicy", namespace, s.server)
+	if s.hasForwardAuth() {
+		server = c.backendRef(s.notes, convert.FleetgateGroup, "AccessPolicy", namespace, s.authServer)
 	}
-	spec := compact(merged(s.accessVia(server), Map{"targetRefs": targets}))
+	spec := compact(mergeMaps(s.accessSpec(server), Map{"targetRefs": targets}))
 	if s.access == nil {
 		spec["public"] = true
 	}
-	c.add(s.notes, convert.Fleetgate, "AccessPolicy", namespace, name, spec)
+	c.add(s.notes, convert.FleetgateAPI, "AccessPolicy", namespace, name, spec)
 	return name
 }
 
-func (s *security) keysName() string {
+func (s *securityPolicy) jwksConfigMapName() string {
 	return convert.Name(s.object.GetNamespace(), s.object.GetName(), "jwks")
 }

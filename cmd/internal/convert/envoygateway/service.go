@@ -9,72 +9,74 @@ import (
 	"strings"
 )
 
-// convertService returns the field service of an EnvoyFleet. It sets what the Gateways of the class must request.
-func (k *class) convertService(f, family field) Map {
+// convertService returns the service field of an EnvoyFleet. It also stores the labels and the address that the class's
+// Gateways must request.
+func (k *gatewayClass) convertService(f, family field) Map {
 	patch := f.at("patch.value")
 	f.at("patch.type").take()
 	setting := func(name string) field {
 		if patched := patch.at("spec." + name); patched.value != nil {
-			f.at(name).needless("the patch replaces it")
+			f.at(name).markNoEffect("the patch replaces it")
 			return patched
 		}
 		return f.at(name)
 	}
 	annotations := metadataOf(f, "annotations",
 		"an address or a DNS name that they claim is taken while the old Service exists")
-	k.serviceLabels = merged(k.serviceLabels, metadataOf(f, "labels",
+	k.serviceLabels = mergeMaps(k.serviceLabels, metadataOf(f, "labels",
 		"they move to spec.infrastructure of the Gateways, so the pods get them too"))
 	ranges := setting("loadBalancerSourceRanges")
 	if ranges.texts() != nil {
-		annotations = merged(annotations,
+		annotations = mergeMaps(annotations,
 			Map{"service.beta.kubernetes.io/load-balancer-source-ranges": strings.Join(ranges.texts(), ",")})
-		ranges.different("it becomes an annotation, which not every load balancer reads. Check yours, or add an " +
+		ranges.markDifferent("it becomes an annotation, which not every load balancer reads. Check yours, or add an " +
 			"AccessPolicy with these addresses")
 	}
-	nodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())
-	f.at("name").needless("Fleetgate names the Service")
-	patch.at("metadata.name").needless("Fleetgate names the Service")
+	reportNodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())
+	f.at("name").markNoEffect("Fleetgate names the Service")
+	patch.at("metadata.name").markNoEffect("Fleetgate names the Service")
 	out := compact(Map{"annotations": annotations, "type": setting("type").text(),
 		"loadBalancerClass":     setting("loadBalancerClass").text(),
 		"externalTrafficPolicy": setting("externalTrafficPolicy").text()})
 	if address := setting("loadBalancerIP"); cmp.Or(text(out["type"]), "LoadBalancer") != "LoadBalancer" {
-		address.needless("the Service has no load balancer")
+		address.markNoEffect("the Service has no load balancer")
 	} else if address.text() != "" {
 		k.address = address.peek()
-		address.different("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
+		address.markDifferent("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
 	}
-	forgoPatched(patch.at("spec"), f.at("patch.type").peek() == "JSONMerge")
-	return orNil(merged(out, families(family, patch.at("spec"))))
+	reportPatchedFields(patch.at("spec"), f.at("patch.type").peek() == "JSONMerge")
+	return compactOrNil(mergeMaps(out, ipFamilies(family, patch.at("spec"))))
 }
 
-// metadataOf returns the labels or the annotations of a Service after its patch, nil if it has none.
+// metadataOf returns the labels or the annotations of a Service with its patch applied, or nil if there are none.
 func metadataOf(service field, name, difference string) Map {
 	var out Map
 	for _, f := range []field{service.at(name), service.at("patch.value.metadata." + name)} {
 		if values, ok := f.value.(Map); ok {
-			out = merged(out, values)
-			f.different(difference)
+			out = mergeMaps(out, values)
+			f.markDifferent(difference)
 		}
 	}
-	maps.DeleteFunc(out, func(_ string, value any) bool { return value == nil }) // a patch removes with null
+	maps.DeleteFunc(out, func(_ string, value any) bool { return value == nil }) // In a patch, null removes a key.
 	return out
 }
 
-// nodePorts loses the wish for a load balancer without node ports. Its ranges of sources do not guard these.
-func nodePorts(allocate field, guarded bool) {
+// reportNodePorts marks allocateLoadBalancerNodePorts: false as lost. If the load balancer is guarded by source ranges,
+// the loss denies requests, because the ranges do not protect node ports.
+func reportNodePorts(allocate field, guarded bool) {
 	const remedy = "the Service also has ports on the nodes. Remove them with a mutating policy"
 	switch {
 	case allocate.value != false:
 		allocate.take()
 	case guarded:
-		allocate.fail(remedy)
+		allocate.forceMarkLost(remedy)
 	default:
 		allocate.recordLoss(remedy)
 	}
 }
 
-// families returns the families of addresses of a Service.
-func families(family, patched field) Map {
+// ipFamilies returns the ipFamilyPolicy and ipFamilies fields of a Service.
+func ipFamilies(family, patched field) Map {
 	policy, names := patched.at("ipFamilyPolicy").text(), patched.at("ipFamilies").texts()
 	switch own := family.text(); {
 	case own == "DualStack" && policy == "" && names == nil, policy == "" && len(names) > 1:
@@ -82,33 +84,34 @@ func families(family, patched field) Map {
 	case names == nil && own != "" && own != "DualStack":
 		names = []string{own}
 	}
-	if len(names) == 1 && strings.HasSuffix(policy, "DualStack") { // Fleetgate wants both to be listed
+	if len(names) == 1 && strings.HasSuffix(policy, "DualStack") { // Fleetgate requires both families to be listed.
 		names = append(names, map[string]string{"IPv4": "IPv6", "IPv6": "IPv4"}[names[0]])
 	}
 	return compact(Map{"ipFamilyPolicy": policy, "ipFamilies": names})
 }
 
-// forgoPatched loses the fields in the patch of a Service's spec that keep no client out. replacesLists is set for a
-// patch whose ports replace all others.
-func forgoPatched(spec field, replacesLists bool) {
-	spec.at("externalIPs").forgo("list them in spec.addresses of the Gateway, and in allowed of the EnvoyFleet")
+// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as lost. Only a ports patch that
+// may block clients denies requests. replacesLists means that the patch's ports replace all other ports.
+func reportPatchedFields(spec field, replacesLists bool) {
+	spec.at("externalIPs").markLostNoDeny("list them in spec.addresses of the Gateway, " +
+		"and in allowed of the EnvoyFleet")
 	for _, name := range []string{"clusterIP", "clusterIPs", "healthCheckNodePort", "internalTrafficPolicy",
 		"sessionAffinity", "sessionAffinityConfig", "trafficDistribution"} {
-		spec.at(name).forgo("an EnvoyFleet has no such setting. Set it with a mutating policy")
+		spec.at(name).markLostNoDeny("an EnvoyFleet has no such setting. Set it with a mutating policy")
 	}
 	const remedy = "the Service has the ports of the listeners, and Kubernetes chooses their node ports. Change them " +
 		"with a mutating policy"
 	if ports := spec.at("ports"); replacesLists || slices.ContainsFunc(mapsIn(ports.value), hidesListener) {
-		ports.lose(remedy)
+		ports.markLost(remedy)
 	} else {
-		ports.forgo(remedy)
+		ports.markLostNoDeny(remedy)
 	}
 }
 
-// hidesListener reports whether the patch of a port may keep clients from its listener. Envoy Gateway's pods listen
-// on the same port, or 10,000 above it.
+// hidesListener reports whether a port patch may keep clients from reaching the port's listener. Envoy Gateway's pods
+// listen on the Service port, or on the Service port plus 10,000.
 func hidesListener(port Map) bool {
-	own := number(text(port["port"]))
+	own := atoi(text(port["port"]))
 	return port["$patch"] != nil ||
-		port["targetPort"] != nil && !slices.Contains([]int{own, own + 10000}, number(text(port["targetPort"])))
+		port["targetPort"] != nil && !slices.Contains([]int{own, own + 10000}, atoi(text(port["targetPort"])))
 }

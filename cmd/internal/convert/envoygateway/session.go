@@ -8,18 +8,18 @@ import (
 	"strings"
 )
 
-// convertSession rewrites sessionPersistence from the spelling of the Gateway API v1.6, which Envoy Gateway reads. It
-// leaves out the fields that Envoy Gateway ignores, because Fleetgate refuses them.
+// convertSession converts sessionPersistence from the Gateway API v1.6 format, which Envoy Gateway reads. It omits the
+// fields that Envoy Gateway ignores, because Fleetgate rejects them.
 func (w ruleWriter) convertSession(rule Map, index int) {
 	old, _ := rule["sessionPersistence"].(Map)
 	if old == nil || old["cookie"] != nil || old["header"] != nil {
 		return
 	}
 	path, o := fmt.Sprintf("spec.rules[%d].sessionPersistence", index), w.route
-	// Envoy Gateway derives a missing name from the rule. Clients may know it.
+	// Envoy Gateway derives a default name from the rule. Keep that name, because clients may rely on it.
 	name := cmp.Or(text(old["sessionName"]),
 		fmt.Sprintf("%s-%s-%s-rule-%d", strings.ToLower(o.GetKind()), o.GetNamespace(), o.GetName(), index))
-	out := merged(old, Map{"sessionName": nil, "cookieConfig": nil, "absoluteTimeout": nil, "idleTimeout": nil})
+	out := mergeMaps(old, Map{"sessionName": nil, "cookieConfig": nil, "absoluteTimeout": nil, "idleTimeout": nil})
 	if old["type"] == "Header" {
 		out["header"] = Map{"name": name}
 	} else {
@@ -43,7 +43,8 @@ func (w ruleWriter) convertSession(rule Map, index int) {
 	rule["sessionPersistence"] = compact(out)
 }
 
-// cookiePath returns the path that all matches of a rule have, "" if they differ or have an expression.
+// cookiePath returns the path that all matches of a rule share. It returns "" if the paths differ, or if any path is a
+// regular expression.
 func cookiePath(rule Map) string {
 	path := "/"
 	for i, match := range mapsIn(rule["matches"]) {

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	serverSettings = "connections to it have Fleetgate's settings"
-	oneIssuer      = "the issuers of an AccessPolicy differ only in audiences and keys, and a login has one. Give " +
-		"each its own route"
+	serverSettingsRemedy = "connections to it have Fleetgate's settings"
+	oneIssuerRemedy      = "the issuers of an AccessPolicy differ only in audiences and keys, and a login has one. " +
+		"Give each its own route"
 )
 
-// provider returns one provider of tokens: that whose claims the authorization checks, or else the first. Refusing
-// the tokens of the others admits nobody new.
-func provider(jwt field, authorization any) (field, bool) {
+// chooseJWTProvider returns the JWT provider whose claims the authorization rules check, or else the first provider.
+// Rejecting the tokens of the other providers allows no additional requests.
+func chooseJWTProvider(jwt field, authorization any) (field, bool) {
 	var named []string
 	for _, rule := range mapsIn(valueAt(authorization, "rules")) {
 		if name := text(valueAt(rule, "principal", "jwt", "provider")); name != "" {
@@ -31,23 +31,24 @@ func provider(jwt field, authorization any) (field, bool) {
 		return !slices.ContainsFunc(named, func(name string) bool { return name != text(valueAt(p.value, "name")) })
 	})
 	if chosen < 0 {
-		jwt.lose(oneIssuer)
+		jwt.markLost(oneIssuerRemedy)
 		return field{}, false
 	}
 	for i, other := range providers {
 		switch {
 		case i == chosen:
-		case setsOtherHeaders(other, providers[chosen]): // clients could then forge those
-			other.lose(oneIssuer)
+		case setsOtherHeaders(other, providers[chosen]):
+			// Clients could forge the headers that only the dropped provider sets.
+			other.markLost(oneIssuerRemedy)
 		default:
-			other.forgo("its tokens are refused: " + oneIssuer)
+			other.markLostNoDeny("its tokens are refused: " + oneIssuerRemedy)
 		}
 	}
 	providers[chosen].at("name").take()
 	return providers[chosen], true
 }
 
-// setsOtherHeaders reports whether a provider passes a claim in a header that another one does not set.
+// setsOtherHeaders reports whether provider copies a claim into a header that the other provider does not set.
 func setsOtherHeaders(provider, other field) bool {
 	return slices.ContainsFunc(mapsIn(valueAt(provider.value, "claimToHeaders")), func(claim Map) bool {
 		return !slices.ContainsFunc(mapsIn(valueAt(other.value, "claimToHeaders")), func(own Map) bool {
@@ -56,15 +57,16 @@ func setsOtherHeaders(provider, other field) bool {
 	})
 }
 
-// areAlike reports whether the providers of tokens differ only in what each issuer of an AccessPolicy has for itself.
-func areAlike(providers []Map) bool {
+// canShareAccessPolicy reports whether several JWT providers differ only in the settings that an AccessPolicy has per
+// issuer.
+func canShareAccessPolicy(providers []Map) bool {
 	issuers, inline := map[string]bool{"": true}, 0
 	for _, p := range providers {
 		if valueAt(p, "localJWKS", "inline") != nil {
 			inline++
 		}
-		if issuers[text(p["issuer"])] || inline > 1 || key([]any{p["extractFrom"], p["claimToHeaders"]}) !=
-			key([]any{providers[0]["extractFrom"], providers[0]["claimToHeaders"]}) {
+		if issuers[text(p["issuer"])] || inline > 1 || jsonKey([]any{p["extractFrom"], p["claimToHeaders"]}) !=
+			jsonKey([]any{providers[0]["extractFrom"], providers[0]["claimToHeaders"]}) {
 			return false
 		}
 		issuers[text(p["issuer"])] = true
@@ -72,45 +74,45 @@ func areAlike(providers []Map) bool {
 	return len(providers) > 1
 }
 
-func (c *converter) jwt(s *security, f, authorization field) Map {
+func (c *converter) jwt(s *securityPolicy, f, authorization field) Map {
 	var others []Map
 	var out Map
-	if areAlike(mapsIn(valueAt(f.value, "providers"))) {
+	if canShareAccessPolicy(mapsIn(valueAt(f.value, "providers"))) {
 		providers := f.at("providers").items()
-		out = c.tokensOf(s, providers[0])
+		out = c.convertJWTProvider(s, providers[0])
 		for _, p := range providers[1:] {
-			own := c.tokensOf(s, p)
+			own := c.convertJWTProvider(s, p)
 			others = append(others, compact(Map{"issuer": own["issuer"], "audiences": own["audiences"],
 				"keys": own["keys"]}))
 		}
-	} else if p, ok := provider(f, authorization.value); ok {
-		out = c.tokensOf(s, p)
+	} else if p, ok := chooseJWTProvider(f, authorization.value); ok {
+		out = c.convertJWTProvider(s, p)
 	} else {
 		return nil
 	}
-	f.at("failOpen").forgo("an invalid token is always refused")
+	f.at("failOpen").markLostNoDeny("an invalid token is always refused")
 	if f.at("optional").take() == true {
 		out["optional"] = true
 	}
-	return compact(merged(out, Map{"otherIssuers": others}))
+	return compact(mergeMaps(out, Map{"otherIssuers": others}))
 }
 
-// tokensOf converts one provider.
-func (c *converter) tokensOf(s *security, p field) Map {
+// convertJWTProvider converts one JWT provider into the jwt field of an AccessPolicy.
+func (c *converter) convertJWTProvider(s *securityPolicy, p field) Map {
 	p.at("name").take()
 	if !p.at("issuer").isSet() {
-		p.lose("an AccessPolicy checks the issuer. Add it, and convert again")
+		p.markLost("an AccessPolicy checks the issuer. Add it, and convert again")
 	}
 	var from []Map
 	for _, h := range p.at("extractFrom.headers").items() {
 		from = append(from, compact(Map{"header": h.at("name").text(), "prefix": h.at("valuePrefix").text()}))
 	}
-	from = append(from, places(p.at("extractFrom"), "cookies", "params")...)
+	from = append(from, credentialSources(p.at("extractFrom"), "cookies", "params")...)
 	if from == nil {
-		p.different("a token is read from the header Authorization only, not from the parameter access_token")
+		p.markDifferent("a token is read from the header Authorization only, not from the parameter access_token")
 	}
 	return compact(Map{"issuer": p.at("issuer").text(), "audiences": p.at("audiences").texts(), "from": from,
-		"keys": c.keys(s, p), "claimHeaders": claimHeaders(p), "allowNoExpiry": true})
+		"keys": c.convertJWKS(s, p), "claimHeaders": claimHeaders(p), "allowNoExpiry": true})
 }
 
 func claimHeaders(provider field) (out []Map) {
@@ -120,48 +122,51 @@ func claimHeaders(provider field) (out []Map) {
 	return out
 }
 
-func (c *converter) keys(s *security, provider field) Map {
+func (c *converter) convertJWKS(s *securityPolicy, provider field) Map {
 	if remote := provider.at("remoteJWKS"); remote.isSet() {
 		if !strings.HasPrefix(remote.at("uri").peek(), "https://") {
-			remote.at("uri").lose("keys are fetched with HTTPS only. Use it, or copy the keys into localJWKS")
+			remote.at("uri").markLost("keys are fetched with HTTPS only. Use it, or copy the keys into localJWKS")
 		}
-		forgoServer(remote)
-		remote.at("failedRefetchDuration").different("Fleetgate decides when keys are fetched again")
+		markServerLost(remote)
+		remote.at("failedRefetchDuration").markDifferent("Fleetgate decides when keys are fetched again")
 		remote.at("cacheDuration").ignore("300s")
-		remote.at("cacheDuration").different("a new or removed key takes effect within 31 s")
+		remote.at("cacheDuration").markDifferent("a new or removed key takes effect within 31 s")
 		return Map{"url": remote.at("uri").text()}
 	}
 	local := provider.at("localJWKS")
 	if local.at("type").text() == "ValueRef" {
-		s.local = true
-		return Map{"configMapRef": c.configMap(local.at("valueRef"), "jwks")}
+		s.namespaceBound = true
+		return Map{"configMapRef": c.configMapRef(local.at("valueRef"), "jwks")}
 	}
-	if !arePublic(local.at("inline").peek()) {
-		local.fail("it is no set of public keys. Sign tokens with RSA, ECDSA or Ed25519")
+	if !isPublicJWKS(local.at("inline").peek()) {
+		local.forceMarkLost("it is no set of public keys. Sign tokens with RSA, ECDSA or Ed25519")
 		return nil
 	}
-	s.keys = local.at("inline").text()
-	return Map{"configMapRef": Map{"name": s.keysName()}}
+	s.inlineJWKS = local.at("inline").text()
+	return Map{"configMapRef": Map{"name": s.jwksConfigMapName()}}
 }
 
-// forgoServer loses the way in which Envoy Gateway reaches a provider. Its URL and its certificate still identify it.
-func forgoServer(f field) {
-	for _, server := range servers(f) {
-		server.forgo("the provider is reached by its URL, with the system's authorities. For others, set " +
+// markServerLost marks the backendRefs and backendSettings of an identity provider as lost. The loss is safe, because
+// the provider's URL and certificate still identify it.
+func markServerLost(f field) {
+	for _, server := range serverRefs(f) {
+		server.markLostNoDeny("the provider is reached by its URL, with the system's authorities. For others, set " +
 			"caConfigMapRef in the AccessPolicy")
 	}
-	f.at("backendSettings").forgo(serverSettings)
+	f.at("backendSettings").markLostNoDeny(serverSettingsRemedy)
 }
 
-// arePublic reports whether a JSON Web Key Set has neither private nor symmetric keys, which must not be printed.
-func arePublic(set string) bool {
+// isPublicJWKS reports whether a JSON Web Key Set holds only public keys. Private and symmetric keys must not be
+// printed.
+func isPublicJWKS(set string) bool {
 	var parsed struct{ Keys []Map }
 	return json.Unmarshal([]byte(set), &parsed) == nil && len(parsed.Keys) > 0 &&
 		!slices.ContainsFunc(parsed.Keys, func(key Map) bool { return key["d"] != nil || key["k"] != nil })
 }
 
-// configMap returns a reference to the key that Envoy Gateway reads in a ConfigMap: the usual one, or else any.
-func (c *converter) configMap(f field, usual string) Map {
+// configMapRef returns a reference to the ConfigMap key that Envoy Gateway reads. That is the given default key if it
+// exists, or else the first key in sorted order.
+func (c *converter) configMapRef(f field, usual string) Map {
 	f.at("group").ignore("")
 	f.at("kind").ignore("ConfigMap")
 	out := Map{"name": f.at("name").text()}
@@ -175,72 +180,75 @@ func (c *converter) configMap(f field, usual string) Map {
 	return out
 }
 
-// urlPath matches a redirect URL, which may contain Envoy's operators, and captures its path.
-var urlPath = regexp.MustCompile(`^[^/]*//[^/]*(/.*)$`)
+// redirectURLPattern matches a redirect URL, which may contain Envoy command operators, and captures its path.
+var redirectURLPattern = regexp.MustCompile(`^[^/]*//[^/]*(/.*)$`)
 
-// oidc converts a login. jwt is the field beside it, with which Envoy Gateway reads the claims of a session.
-func (s *security) oidc(f, jwt field) Map {
+// oidc converts the oidc field of a SecurityPolicy. jwt is the policy's jwt field, which Envoy Gateway uses to read the
+// claims of a session.
+func (s *securityPolicy) oidc(f, jwt field) Map {
 	callback := "/oauth2/callback"
-	if match := urlPath.FindStringSubmatch(f.at("redirectURL").peek()); match != nil {
+	if match := redirectURLPattern.FindStringSubmatch(f.at("redirectURL").peek()); match != nil {
 		callback = match[1]
-		f.at("redirectURL").different("only its path is used. Register it at the provider for each host of the routes")
+		f.at("redirectURL").markDifferent("only its path is used. Register it at the provider " +
+			"for each host of the routes")
 	}
 	var idRef Map
 	if id := f.at("clientIDRef"); id.isSet() {
-		idRef = s.secret(id)
+		idRef = s.secretRef(id)
 	}
-	forgoServer(f.at("provider"))
-	f.at("resources").forgo("the provider is asked for no resource. Configure the audience of the client there")
+	markServerLost(f.at("provider"))
+	f.at("resources").markLostNoDeny("the provider is asked for no resource. " +
+		"Configure the audience of the client there")
 	const either = "a policy has either a login or tokens. Give clients with tokens a rule that matches the header " +
 		"Authorization"
 	if valueAt(f.root().value, "authorization") == nil {
-		f.at("passThroughAuthHeader").forgo(either)
-	} else { // sessions would pass the rules that were meant for tokens
-		f.at("passThroughAuthHeader").lose(either)
+		f.at("passThroughAuthHeader").markLostNoDeny(either)
+	} else { // Otherwise, sessions would pass the rules that were meant for tokens.
+		f.at("passThroughAuthHeader").markLost(either)
 	}
 	f.at("refreshToken").take()
 	for _, name := range []string{"authorizationEndpoint", "tokenEndpoint", "endSessionEndpoint"} {
-		f.at("provider." + name).different("the endpoints are always discovered")
+		f.at("provider." + name).markDifferent("the endpoints are always discovered")
 	}
 	for _, name := range []string{"cookieNames", "cookieConfig", "cookieDomain", "defaultTokenTTL",
 		"defaultRefreshTokenTTL", "csrfTokenTTL", "disableTokenEncryption", "denyRedirect"} {
-		f.at(name).different("sessions are in encrypted cookies of Fleetgate's own, for one host, which backends do " +
-			"not get")
+		f.at(name).markDifferent("sessions are in encrypted cookies of Fleetgate's own, for one host, " +
+			"which backends do not get")
 	}
 	scopes := slices.DeleteFunc(f.at("scopes").texts(), func(scope string) bool { return scope == "openid" })
 	out := compact(Map{"issuer": f.at("provider.issuer").text(), "clientID": f.at("clientID").text(),
-		"clientIDRef": orNil(idRef), "secretRef": s.secret(f.at("clientSecret")), "scopes": scopes,
+		"clientIDRef": compactOrNil(idRef), "secretRef": s.secretRef(f.at("clientSecret")), "scopes": scopes,
 		"callbackPath": callback,
 		"logoutPath":   cmp.Or(f.at("logoutPath").text(), "/logout"), "claimHeaders": sessionClaims(f, jwt),
 		"forwardAccessToken": f.at("forwardAccessToken").take()})
-	f.different("users log in again. Only a GET that accepts HTML is sent to the provider; other requests get 401")
+	f.markDifferent("users log in again. Only a GET that accepts HTML is sent to the provider; other requests get 401")
 	return out
 }
 
-// sessionClaims converts a provider of tokens that reads the cookies of a login.
+// sessionClaims converts a JWT provider that reads the cookies of an OIDC login, and returns its claim headers.
 func sessionClaims(oidc, jwt field) []Map {
 	if !jwt.isSet() {
 		return nil
 	}
 	if len(jwt.at("providers").items()) > 1 {
-		jwt.lose(oneIssuer)
+		jwt.markLost(oneIssuerRemedy)
 		return nil
 	}
-	p, ok := provider(jwt, nil)
+	p, ok := chooseJWTProvider(jwt, nil)
 	if !ok {
 		return nil
 	}
 	if issuer := p.at("issuer").text(); issuer != "" && issuer != oidc.at("provider.issuer").peek() {
-		p.lose("a policy has either a login or tokens. Write one for each")
+		p.markLost("a policy has either a login or tokens. Write one for each")
 	}
 	if audiences := p.at("audiences"); slices.Contains(audiences.texts(), oidc.at("clientID").peek()) {
 		audiences.take()
 	} else {
-		audiences.lose("the audience of a session is the client's ID. Check another one with claims")
+		audiences.markLost("the audience of a session is the client's ID. Check another one with claims")
 	}
-	jwt.at("optional").needless("every session has claims")
+	jwt.at("optional").markNoEffect("every session has claims")
 	for _, name := range []string{"remoteJWKS", "extractFrom"} {
-		p.at(name).different("claims come from the ID token of the session, and from the provider's user info")
+		p.at(name).markDifferent("claims come from the ID token of the session, and from the provider's user info")
 	}
 	return claimHeaders(p)
 }

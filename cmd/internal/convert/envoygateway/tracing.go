@@ -10,54 +10,56 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// tracing is the converted tracing of an EnvoyProxy.
+// tracing is the converted tracing configuration of an EnvoyProxy.
 type tracing struct {
 	notes     *convert.Notes
-	spec      Map // the field tracing of an XTelemetryPolicy, without its collector
+	spec      Map // the tracing field of an XTelemetryPolicy, without its collector
 	collector *backend
 }
 
-// convertTracing returns nil if there is no tracing, or if it is lost.
+// convertTracing converts an EnvoyProxy's tracing. It returns nil if tracing is not set or cannot be converted.
 func (c *converter) convertTracing(f field) *tracing {
 	if !f.isSet() {
 		return nil
 	}
 	provider := f.at("provider")
 	if cmp.Or(provider.at("type").text(), "OpenTelemetry") != "OpenTelemetry" {
-		f.lose("spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours")
+		f.markLost("spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours")
 		return nil
 	}
 	t := &tracing{notes: f.notes, collector: c.collector(provider), spec: compact(Map{"mode": "Enabled",
 		"provider":    compact(Map{"headers": provider.at("openTelemetry.headers").take()}),
 		"serviceName": provider.at("serviceName").text(), "samplingRate": samplingRate(f),
-		"attributes": attributes(f)})}
+		"attributes": spanAttributes(f)})}
 	if t.collector == nil {
-		f.lose("spans go to one Service or hostname. Name one, and convert again")
+		f.markLost("spans go to one Service or hostname. Name one, and convert again")
 		return nil
 	}
-	if !f.check("XTelemetryPolicy", t.via(trialServer())) {
+	if !f.validate("XTelemetryPolicy", t.policySpec(placeholderServer())) {
 		return nil
 	}
-	f.different("it becomes an XTelemetryPolicy for each Gateway. The request to the backend has no span of its own")
+	f.markDifferent("it becomes an XTelemetryPolicy for each Gateway. " +
+		"The request to the backend has no span of its own")
 	return t
 }
 
-// via returns the spec of an XTelemetryPolicy without targets.
-func (t *tracing) via(collector Map) Map {
-	return Map{"tracing": merged(t.spec, Map{"provider": Map{"backendRef": collector}})}
+// policySpec returns the spec of an XTelemetryPolicy with the given collector and without targets.
+func (t *tracing) policySpec(collector Map) Map {
+	return Map{"tracing": mergeMaps(t.spec, Map{"provider": Map{"backendRef": collector}})}
 }
 
-// collector returns the receiver of spans or logs, nil unless there is exactly one that can be converted.
+// collector returns the backend that receives spans or logs. It returns nil unless there is exactly one backend and
+// that backend can be converted.
 func (c *converter) collector(f field) *backend {
-	switch all := servers(f); {
+	switch all := serverRefs(f); {
 	case len(all) == 1:
 		f.at("port").ignore("4317")
 		reference, _ := all[0].take().(Map)
 		return c.backendOf(reference, f.object.GetNamespace())
 	case all == nil && f.at("host").isSet():
-		b := backendAt(f.at("host"), cmp.Or(f.at("port").take(), 4317), false, nil)
+		b := backendForHostname(f.at("host"), cmp.Or(f.at("port").take(), 4317), false, nil)
 		if !strings.Contains(f.at("host").peek(), ".") {
-			f.at("host").different("it is resolved in the namespace of each Gateway, where its Envoys run")
+			f.at("host").markDifferent("it is resolved in the namespace of each Gateway, where its Envoys run")
 		}
 		return b
 	}
@@ -65,11 +67,12 @@ func (c *converter) collector(f field) *backend {
 }
 
 func samplingRate(f field) any {
-	if f.at("provider.openTelemetry.sampler").isSet() { // it replaces the rate, and tracing all requests may be costly
-		f.at("provider.openTelemetry.sampler").lose("only the traces that callers begin are sampled. Set " +
+	// The sampler overrides the rate. Use the rate 0, because tracing all requests may be costly.
+	if f.at("provider.openTelemetry.sampler").isSet() {
+		f.at("provider.openTelemetry.sampler").markLost("only the traces that callers begin are sampled. Set " +
 			"samplingRate in the XTelemetryPolicy")
-		f.at("samplingRate").needless("the sampler decides")
-		f.at("samplingFraction").needless("the sampler decides")
+		f.at("samplingRate").markNoEffect("the sampler decides")
+		f.at("samplingFraction").markNoEffect("the sampler decides")
 		return Map{"numerator": 0}
 	}
 	if percent := f.at("samplingRate").take(); percent != nil {
@@ -78,11 +81,11 @@ func samplingRate(f field) any {
 	return f.at("samplingFraction").take()
 }
 
-// headerOperator matches the operator for one header of a request, and captures its name.
+// headerOperator matches the command operator for a request header, and captures the header's name.
 var headerOperator = regexp.MustCompile(`^%(?:REQ|REQUEST_HEADER)\(([-A-Za-z0-9]+)\)%$`)
 
-// attributes converts the tags of spans, which have two spellings.
-func attributes(f field) (out []Map) {
+// spanAttributes converts span tags, from both customTags and tags.
+func spanAttributes(f field) (out []Map) {
 	const remedy = "an attribute is a text, a header or an attributeKey. Add one to the XTelemetryPolicy"
 	add := func(name, source, key, value string) {
 		out = append(out, Map{"name": name, "sourceType": source, key: value})
@@ -91,14 +94,14 @@ func attributes(f field) (out []Map) {
 		tag.at("type").take()
 		switch {
 		case valueAt(f.value, "tags", name) != nil:
-			tag.needless("tags has the same name")
+			tag.markNoEffect("tags has the same name")
 		case tag.at("literal.value").peek() != "":
 			add(name, "Literal", "literalValue", tag.at("literal.value").text())
 		case tag.at("requestHeader.name").peek() != "":
 			add(name, "Header", "headerName", tag.at("requestHeader.name").text())
-			tag.at("requestHeader.defaultValue").different("the span of a request without the header lacks the tag")
+			tag.at("requestHeader.defaultValue").markDifferent("the span of a request without the header lacks the tag")
 		default:
-			tag.lose(remedy)
+			tag.markLost(remedy)
 		}
 	}
 	for name, tag := range f.at("tags").entries() {
@@ -107,23 +110,23 @@ func attributes(f field) (out []Map) {
 		} else if tag.peek() != "" && !strings.Contains(tag.peek(), "%") {
 			add(name, "Literal", "literalValue", tag.peek())
 		} else {
-			tag.lose(remedy)
+			tag.markLost(remedy)
 		}
 	}
 	return out
 }
 
-// writeTracing adds the XTelemetryPolicy of a Gateway. service is the name that its spans have by default.
+// writeTracing adds the XTelemetryPolicy of a Gateway. service is the default service name of the Gateway's spans.
 func (c *converter) writeTracing(t *tracing, g *parent, service string) {
 	const kind = "XTelemetryPolicy"
 	namespace := g.GetNamespace()
-	if !t.collector.usableIn(namespace) {
+	if !t.collector.isUsableIn(namespace) {
 		t.notes.NotConverted("spec.telemetry.tracing", g.String()+" cannot read the authorities of the collector. "+
 			"Copy them and its Backend into the Gateway's namespace, and add an XTelemetryPolicy there")
 		return
 	}
-	spec := merged(Map{"targetRefs": []Map{convert.Target("Gateway", g.name, "")},
+	spec := mergeMaps(Map{"targetRefs": []Map{convert.Target("Gateway", g.copyName, "")},
 		"tracing": Map{"serviceName": service}},
-		t.via(c.refer(t.notes, experimentalGroup, kind, namespace, t.collector)))
-	c.add(t.notes, experimentalAPI, kind, namespace, g.name, spec)
+		t.policySpec(c.backendRef(t.notes, experimentalGroup, kind, namespace, t.collector)))
+	c.add(t.notes, experimentalAPI, kind, namespace, g.copyName, spec)
 }

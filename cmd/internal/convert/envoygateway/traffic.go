@@ -13,24 +13,24 @@ import (
 
 // traffic is a converted BackendTrafficPolicy.
 type traffic struct {
-	*reader
-	merges bool // the policy merges with the Gateway's instead of replacing it
-	spec   Map  // spec of a TrafficPolicy, without targets
-	rule   Map  // the fields retry and timeouts of rules
-	limits []limit
+	*fieldTracker
+	mergesWithGateway bool // the policy merges with the Gateway's policy instead of replacing it
+	spec              Map  // spec of a TrafficPolicy, without targets
+	rule              Map  // the retry and timeouts fields for route rules
+	limits            []limit
 }
 
-const keepaliveDefaults = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
+const keepaliveDefaultsNote = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
 
-// switchedOff has, for each field of a TrafficPolicy, the value that undoes a less specific policy.
-var switchedOff = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
+// resetValues maps each field of a TrafficPolicy to the value that cancels the setting of a less specific policy.
+var resetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
 	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}}
 
 func (c *converter) convertTraffic(o convert.Object) (*traffic, field) {
-	spec := c.read(o, "spec.rateLimit")
-	t := &traffic{reader: spec.reader, merges: spec.at("mergeType").text() != "",
+	spec := c.readSpec(o, "spec.rateLimit")
+	t := &traffic{fieldTracker: spec.fieldTracker, mergesWithGateway: spec.at("mergeType").text() != "",
 		limits: rateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = compact(Map{
@@ -42,44 +42,44 @@ func (c *converter) convertTraffic(o convert.Object) (*traffic, field) {
 		"upgrades":              upgrades(spec.at("httpUpgrade")),
 		"compression":           append(compression(spec.at("compressor")), compression(spec.at("compression"))...),
 		"maxRequestBody":        spec.at("requestBuffer.limit").take(),
-		"connectTimeout":        spec.at("timeout.tcp.connectTimeout").within("10ms", "2m"),
+		"connectTimeout":        spec.at("timeout.tcp.connectTimeout").clampDuration("10ms", "2m"),
 		"connectionIdleTimeout": idleTimeout(spec.at("timeout.http.connectionIdleTimeout")),
 		"streamIdleTimeout":     spec.at("timeout.http.streamIdleTimeout").text(),
-		"tcpKeepalive": orNil(Map{"probes": keepalive.at("probes").take(),
-			"idle":     keepalive.at("idleTime").within("1s", "2h"),
-			"interval": keepalive.at("interval").within("1s", "2h")}),
-		"circuitBreaker": orNil(Map{"maxConnections": breaker.at("maxConnections").take(),
+		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").take(),
+			"idle":     keepalive.at("idleTime").clampDuration("1s", "2h"),
+			"interval": keepalive.at("interval").clampDuration("1s", "2h")}),
+		"circuitBreaker": compactOrNil(Map{"maxConnections": breaker.at("maxConnections").take(),
 			"maxPendingRequests": breaker.at("maxPendingRequests").take(),
 			"maxRequests":        breaker.at("maxParallelRequests").take(),
 			"maxRetries":         breaker.at("maxParallelRetries").take()})})
-	keepalive.different(keepaliveDefaults)
-	spec.at("requestBuffer.limit").different("the body is limited but not buffered, so a backend may see its first " +
-		"part. A 413 has another body")
-	spec.tune(backendTuning)
-	spec.keepValid("TrafficPolicy", t.spec, spec.source)
-	t.rule = compact(Map{"retry": retry(spec.at("retry")), "timeouts": orNil(Map{
+	keepalive.markDifferent(keepaliveDefaultsNote)
+	spec.at("requestBuffer.limit").markDifferent("the body is limited but not buffered, so a backend may see its " +
+		"first part. A 413 has another body")
+	spec.reportTuning(backendTuning)
+	spec.dropInvalid("TrafficPolicy", t.spec, spec.sourceField)
+	t.rule = compact(Map{"retry": retry(spec.at("retry")), "timeouts": compactOrNil(Map{
 		"request":        spec.at("timeout.http.requestTimeout").text(),
 		"backendRequest": spec.at("retry.perRetry.timeout").text()})})
-	shortenAttempts(t.rule)
-	spec.keepValid("HTTPRoute", t.rule, spec.source)
+	capAttemptTimeout(t.rule)
+	spec.dropInvalid("HTTPRoute", t.rule, spec.sourceField)
 	return t, spec
 }
 
 func idleTimeout(f field) string {
-	if d, err := time.ParseDuration(f.peek()); err == nil && d == 0 { // it means never
-		f.different("it becomes 1h, the longest that Fleetgate allows")
+	if d, err := time.ParseDuration(f.peek()); err == nil && d == 0 { // zero means no timeout
+		f.markDifferent("it becomes 1h, the longest that Fleetgate allows")
 		return "1h"
 	}
-	return f.within("100ms", "1h")
+	return f.clampDuration("100ms", "1h")
 }
 
 func loadBalancing(f field) Map {
 	kind := f.at("type").peek()
 	if !slices.Contains([]string{"LeastRequest", "RoundRobin", "Random", "ConsistentHash"}, kind) {
-		f.lose("choose LeastRequest, RoundRobin, Random or ConsistentHash")
+		f.markLost("choose LeastRequest, RoundRobin, Random or ConsistentHash")
 		return nil
 	}
-	out := compact(Map{"type": f.at("type").text(), "slowStart": f.at("slowStart.window").within("1s", "1h")})
+	out := compact(Map{"type": f.at("type").text(), "slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
 	if kind != "ConsistentHash" {
 		return out
 	}
@@ -93,21 +93,21 @@ func loadBalancing(f field) Map {
 		out["by"] = Map{"type": by, "name": hash.at("header.name").text()}
 	case by == "Cookie":
 		out["by"] = compact(Map{"type": by, "name": hash.at("cookie.name").text(),
-			"lifetime": hash.at("cookie.ttl").within("0s", "9600h")})
+			"lifetime": hash.at("cookie.ttl").clampDuration("0s", "9600h")})
 		if hash.at("cookie.ttl").isSet() {
-			hash.at("cookie.attributes").different("the cookie has Path=/ and HttpOnly, and no other attribute, such " +
-				"as Secure, SameSite or Domain")
+			hash.at("cookie.attributes").markDifferent("the cookie has Path=/ and HttpOnly, and no other attribute, " +
+				"such as Secure, SameSite or Domain")
 		} else {
-			hash.at("cookie.attributes").needless("without ttl, the gateway sets no cookie")
+			hash.at("cookie.attributes").markNoEffect("without ttl, the gateway sets no cookie")
 		}
 	case len(names) == 1:
 		kind := map[string]string{"Headers": "Header", "QueryParams": "QueryParameter"}[by]
 		out["by"] = Map{"type": kind, "name": names[0].at("name").text()}
 	default:
-		f.lose("a hash is of one header, cookie or parameter. Choose one")
+		f.markLost("a hash is of one header, cookie or parameter. Choose one")
 		return nil
 	}
-	hash.different("a key may belong to another endpoint than before")
+	hash.markDifferent("a key may belong to another endpoint than before")
 	return out
 }
 
@@ -116,8 +116,8 @@ func healthCheck(f field) Map {
 		return nil
 	}
 	f.at("http.method").ignore("GET")
-	out := compact(Map{"type": f.at("type").text(), "timeout": f.at("timeout").within("10ms", "1500ms"),
-		"interval":           cmp.Or(f.at("interval").within("1s", "1h"), "3s"),
+	out := compact(Map{"type": f.at("type").text(), "timeout": f.at("timeout").clampDuration("10ms", "1500ms"),
+		"interval":           cmp.Or(f.at("interval").clampDuration("1s", "1h"), "3s"),
 		"healthyThreshold":   f.at("healthyThreshold").take(),
 		"unhealthyThreshold": cmp.Or(f.at("unhealthyThreshold").take(), 3), "path": f.at("http.path").text(),
 		"host": f.at("http.hostname").text(), "statuses": f.at("http.expectedStatuses").take(),
@@ -125,7 +125,7 @@ func healthCheck(f field) Map {
 	if out["type"] == "HTTP" && out["statuses"] == nil {
 		out["statuses"] = []int{200}
 	}
-	f.different("if all endpoints fail, all get requests. Without hostname, the Host is NAME.NAMESPACE")
+	f.markDifferent("if all endpoints fail, all get requests. Without hostname, the Host is NAME.NAMESPACE")
 	return out
 }
 
@@ -137,9 +137,9 @@ func outlierDetection(f field) Map {
 	f.at("consecutiveLocalOriginFailures").ignore("5")
 	f.at("alwaysEjectOneEndpoint").take()
 	out := compact(Map{"consecutiveErrors": f.at("consecutive5XxErrors").take(),
-		"ejectionTime":      f.at("baseEjectionTime").within("1s", "1h"),
+		"ejectionTime":      f.at("baseEjectionTime").clampDuration("1s", "1h"),
 		"maxEjectedPercent": cmp.Or(f.at("maxEjectionPercent").take(), 10)})
-	f.different("one endpoint can always be ejected")
+	f.markDifferent("one endpoint can always be ejected")
 	return out
 }
 
@@ -147,9 +147,9 @@ func compression(f field) (out []string) {
 	for _, item := range f.items() {
 		out = append(out, item.at("type").text())
 		item.at(strings.ToLower(item.at("type").peek())).take()
-		item.at("minContentLength").different("responses of 256 bytes or more are compressed")
+		item.at("minContentLength").markDifferent("responses of 256 bytes or more are compressed")
 	}
-	f.different("responses below 256 bytes are not compressed, an ETag becomes weak instead of being " +
+	f.markDifferent("responses below 256 bytes are not compressed, an ETag becomes weak instead of being " +
 		"removed, and backends get Accept-Encoding")
 	return out
 }
@@ -159,7 +159,7 @@ func upgrades(f field) (out []string) {
 		known := []string{"websocket", "SPDY/3.1", "tailscale-control-protocol", "DERP"}
 		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, item.at("type").peek()) })
 		if i < 0 {
-			item.lose("the upgrades are " + strings.Join(known, ", "))
+			item.markLost("the upgrades are " + strings.Join(known, ", "))
 			continue
 		}
 		item.at("type").take()
@@ -167,42 +167,42 @@ func upgrades(f field) (out []string) {
 			out = append(out, known[i])
 		}
 	}
-	f.different("WebSockets are always allowed")
+	f.markDifferent("WebSockets are always allowed")
 	return out
 }
 
 func (c *converter) errorPages(f field) (pages []Map) {
-	const codesOfPage = 40 // the schema allows no more
+	const codesOfPage = 40 // the most status codes that the schema allows for one page
 	var taken []int
 	for _, item := range f.items() {
 		response := item.at("response")
 		item.at("source").ignore("All")
 		if !response.isSet() || response.at("statusCode").isSet() || item.at("match.responseHeaders").isSet() {
-			item.lose("an error page is chosen by the status, and keeps it. Redirect in the application")
+			item.markLost("an error page is chosen by the status, and keeps it. Redirect in the application")
 			continue
 		}
-		// The first page that matches wins in Envoy Gateway. Fleetgate refuses a code that two pages have.
+		// In Envoy Gateway, the first matching page wins. Fleetgate rejects a status code that appears in two pages.
 		codes := slices.DeleteFunc(errorCodes(item.at("match.statusCodes")), func(code int) bool {
 			return slices.Contains(taken, code)
 		})
 		taken = append(taken, codes...)
-		body := c.body(response)
+		body := c.convertBody(response)
 		for some := range slices.Chunk(codes, codesOfPage) {
-			pages = append(pages, merged(body, Map{"codes": some}))
+			pages = append(pages, mergeMaps(body, Map{"codes": some}))
 		}
-		response.different("the body is sent as it is, without Envoy's operators, and fewer headers are kept")
+		response.markDifferent("the body is sent as it is, without Envoy's operators, and fewer headers are kept")
 	}
 	return pages
 }
 
-// errorCodes returns the errors in a list of statuses and their ranges.
+// errorCodes returns the error status codes (400 to 599) in a list of codes and code ranges.
 func errorCodes(f field) (codes []int) {
 	for _, code := range f.items() {
 		code.at("type").take()
-		first := number(cmp.Or(code.at("value").text(), code.at("range.start").text()))
-		last := number(cmp.Or(code.at("value").text(), code.at("range.end").text()))
+		first := atoi(cmp.Or(code.at("value").text(), code.at("range.start").text()))
+		last := atoi(cmp.Or(code.at("value").text(), code.at("range.end").text()))
 		if first < 400 {
-			code.lose("only statuses from 400 on can have a page")
+			code.markLost("only statuses from 400 on can have a page")
 		}
 		for n := max(first, 400); n <= min(last, 599); n++ {
 			codes = append(codes, n)
@@ -212,11 +212,11 @@ func errorCodes(f field) (codes []int) {
 	return slices.Compact(codes)
 }
 
-// body converts the body and the type of a response.
-func (c *converter) body(response field) Map {
+// convertBody converts the body and the content type of a response.
+func (c *converter) convertBody(response field) Map {
 	out := Map{"contentType": cmp.Or(response.at("contentType").text(), "text/plain")}
 	if response.at("body.type").text() == "ValueRef" {
-		out["configMapRef"] = c.configMap(response.at("body.valueRef"), "response.body")
+		out["configMapRef"] = c.configMapRef(response.at("body.valueRef"), "response.body")
 	} else {
 		out["body"] = response.at("body.inline").text()
 	}
@@ -232,10 +232,10 @@ func retry(f field) Map {
 	if listed := f.at("retryOn.httpStatusCodes").texts(); triggers == nil ||
 		slices.Contains(triggers, "retriable-status-codes") {
 		for _, code := range listed {
-			if number(code) >= 400 {
-				codes = append(codes, number(code))
+			if atoi(code) >= 400 {
+				codes = append(codes, atoi(code))
 			} else {
-				f.at("retryOn.httpStatusCodes").lose("only statuses from 400 on are retried")
+				f.at("retryOn.httpStatusCodes").markLost("only statuses from 400 on are retried")
 			}
 		}
 		if listed == nil {
@@ -252,8 +252,9 @@ func retry(f field) Map {
 	if codes != nil {
 		out["codes"] = slices.Compact(codes)
 	}
-	f.at("retryOn.triggers").different("they become codes. A reset is retried only with perRetry.timeout")
-	f.at("perRetry.backOff.maxInterval").different("the longest pause is ten times the first")
-	f.different("each rule gets the field retry, which retries its codes and failed connections, but no gRPC status")
+	f.at("retryOn.triggers").markDifferent("they become codes. A reset is retried only with perRetry.timeout")
+	f.at("perRetry.backOff.maxInterval").markDifferent("the longest pause is ten times the first")
+	f.markDifferent("each rule gets the field retry, which retries its codes and failed connections, but no " +
+		"gRPC status")
 	return out
 }

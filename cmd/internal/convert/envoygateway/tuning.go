@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// The tables of this file have the fields that only tune buffers, windows and connections, with what Fleetgate does in
-// their place. The figures are those of translate/envoy.
+// The tables in this file list the fields that only tune buffers, windows and connections. Each entry describes
+// Fleetgate's behavior in place of the field. The numbers come from package translate/envoy.
 
 var sharedTuning = map[string]string{
 	"connection.bufferLimit": "a connection buffers 32 KiB, and then reads no more until the other side has caught " +
@@ -39,18 +39,18 @@ var backendTuning = map[string]string{
 	"loadBalancer.consistentHash.tableSize":   "the table has 16,381 entries",
 }
 
-// tune reports the fields of a policy that are in a table, or in the shared one.
-func (f field) tune(own map[string]string) {
+// reportTuning reports a difference for each field of a policy that is listed in sharedTuning or in the table own.
+func (f field) reportTuning(own map[string]string) {
 	for _, table := range []map[string]string{sharedTuning, own} {
 		for _, path := range slices.Sorted(maps.Keys(table)) {
-			f.at(path).tuned(table[path])
+			f.at(path).markTuningDifferent(table[path])
 		}
 	}
 }
 
-// tuned is like different, for a field that has no verdict yet.
-func (f field) tuned(how string) {
-	if !f.judged[f.path] {
-		f.different(how)
+// markTuningDifferent is like markDifferent, but does nothing if the field already has a verdict.
+func (f field) markTuningDifferent(how string) {
+	if !f.hasVerdict[f.path] {
+		f.markDifferent(how)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// text returns a scalar as text, and "" for anything else.
+// text formats a scalar value. It returns "" for nil, a map or a list.
 func text(value any) string {
 	switch value.(type) {
 	case nil, Map, []any:
@@ -20,7 +20,7 @@ func text(value any) string {
 	return fmt.Sprint(value)
 }
 
-// compact removes the absent values from a map.
+// compact deletes the entries whose values are nil or "" from m, and returns m.
 func compact(m Map) Map {
 	maps.DeleteFunc(m, func(_ string, value any) bool {
 		switch v := value.(type) {
@@ -36,35 +36,35 @@ func compact(m Map) Map {
 	return m
 }
 
-// orNil is like compact, but returns nil if nothing is left.
-func orNil(m Map) Map {
+// compactOrNil is like compact, but returns nil if no entry is left.
+func compactOrNil(m Map) Map {
 	if len(compact(m)) == 0 {
 		return nil
 	}
 	return m
 }
 
-// merged returns base with the values of over. Maps are merged, and lists replaced.
-func merged(base, over Map) Map {
+// mergeMaps returns a copy of base with the values of over applied. It merges nested maps, and replaces lists.
+func mergeMaps(base, over Map) Map {
 	out := Map{}
 	maps.Copy(out, base)
 	for key, value := range over {
 		if inner, ok := value.(Map); ok {
 			below, _ := out[key].(Map)
-			value = merged(below, inner)
+			value = mergeMaps(below, inner)
 		}
 		out[key] = value
 	}
 	return out
 }
 
-// key returns a text that is equal for equal values.
-func key(value any) string {
-	out, _ := json.Marshal(value) // it holds only JSON
+// jsonKey returns the JSON encoding of a value, for use in comparisons and as a map key.
+func jsonKey(value any) string {
+	out, _ := json.Marshal(value) // cannot fail: the value holds only JSON types
 	return string(out)
 }
 
-// mapsIn returns the maps of a list.
+// mapsIn returns the items of a list that are maps.
 func mapsIn(list any) (out []Map) {
 	items, _ := list.([]any)
 	for _, item := range items {
@@ -75,15 +75,15 @@ func mapsIn(list any) (out []Map) {
 	return out
 }
 
-// nested returns the value at a path in an object, nil if there is none.
-func nested(o convert.Object, path ...string) any {
+// fieldAt returns the value at a path in an object, or nil if there is none.
+func fieldAt(o convert.Object, path ...string) any {
 	if o.Unstructured == nil {
 		return nil
 	}
 	return valueAt(o.Object, path...)
 }
 
-// valueAt returns the value at a path of keys, nil if there is none.
+// valueAt returns the value at a path of map keys, or nil if there is none.
 func valueAt(value any, path ...string) any {
 	for _, name := range path {
 		m, _ := value.(Map)
@@ -94,7 +94,7 @@ func valueAt(value any, path ...string) any {
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// distinct returns the values of a list without repetitions, in their order.
+// distinct returns the values of a list without duplicates, in their original order.
 func distinct(list []string) (out []string) {
 	for _, value := range list {
 		if !slices.Contains(out, value) {

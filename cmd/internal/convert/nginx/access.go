@@ -13,33 +13,34 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// access is who may send requests to an Ingress, and how often.
+// access holds the address restrictions, the authentication and the rate limits of an Ingress.
 type access struct {
-	addresses Map
-	logins    []Map // each is the authentication of one AccessPolicy
-	limits    []Map
-	anyWay    bool    // an allowed address or one login is enough
-	exempt    string  // expression for the addresses without limits
-	guards    []guard // once the policies are written
-	noLogin   *access // the same for the paths of no-auth-locations, once one is met
+	addresses     Map
+	authMethods   []Map // each item is the authentication field of one AccessPolicy
+	limits        []Map
+	satisfyAny    bool        // an allowed address or any one authentication method is enough
+	exemptPattern string      // regular expression for the addresses that are exempt from rate limits
+	policySets    []policySet // set once the AccessPolicies are written
+	withoutAuth   *access     // the variant for the paths in no-auth-locations, created on first use
 }
 
-// replaces reports whether a login sets the header of an edit. A filter would undo that, since it comes later.
-func (a *access) replaces(e edit) bool {
-	return slices.ContainsFunc(a.logins, func(login Map) bool {
+// authSetsHeader reports whether forward authentication sets the header that e changes. A header filter runs after
+// authentication, so it would overwrite that value.
+func (a *access) authSetsHeader(e headerEdit) bool {
+	return slices.ContainsFunc(a.authMethods, func(login Map) bool {
 		forward, _ := login["forward"].(Map)
 		names, _ := forward["responseHeaders"].([]string)
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, e.name) })
 	})
 }
 
-// guard names the AccessPolicies for the requests with a header.
-type guard struct {
-	header   Map // nil = all other requests
+// policySet names the AccessPolicies that apply to the requests that match a header.
+type policySet struct {
+	header   Map // nil matches all other requests
 	policies []string
 }
 
-// restrictions returns the annotations that may keep requests out.
+// restrictions returns the annotations of the Ingress that may restrict access.
 func (ing *ingress) restrictions() map[string]string {
 	out := maps.Clone(ing.values)
 	maps.DeleteFunc(out, func(key, _ string) bool {
@@ -49,11 +50,12 @@ func (ing *ingress) restrictions() map[string]string {
 	return out
 }
 
-// mayRestrict reports whether an annotation may keep requests out, as an unknown one of another controller may.
+// mayRestrict reports whether an annotation may restrict access. It also judges by the name, so that it covers unknown
+// annotations of other controllers.
 func mayRestrict(annotation string) bool {
 	e, _ := lookupAnnotation(annotation)
-	return e.fate == denies || strings.Contains(annotation, "auth") || strings.HasSuffix(annotation, "-source-range") ||
-		strings.HasSuffix(annotation, "-snippet")
+	return e.support == denies || strings.Contains(annotation, "auth") ||
+		strings.HasSuffix(annotation, "-source-range") || strings.HasSuffix(annotation, "-snippet")
 }
 
 func sameRestrictions(a, b *ingress) bool { return maps.Equal(a.restrictions(), b.restrictions()) }
@@ -61,28 +63,29 @@ func sameRestrictions(a, b *ingress) bool { return maps.Equal(a.restrictions(), 
 func (c *conversion) readAccess(ing *ingress) {
 	a := &ing.access
 	c.readAddresses(ing)
-	basic, forward := readBasic(ing), c.readForward(ing)
+	basic, forward := readBasicAuth(ing), c.readForwardAuth(ing)
 	for _, login := range []Map{basic, forward} {
 		if login != nil {
-			a.logins = append(a.logins, login)
+			a.authMethods = append(a.authMethods, login)
 		}
 	}
 	if ing.text("satisfy") == "any" && (basic == nil || forward == nil) {
-		ing.differs("satisfy", "`any` becomes satisfy: Any. A denied address cannot log in")
+		ing.markDifferent("satisfy", "`any` becomes satisfy: Any. A denied address cannot log in")
 	}
-	a.anyWay = ing.text("satisfy") == "any" && (len(a.logins) > 1 || a.logins != nil && a.addresses != nil)
-	if a.anyWay {
-		for _, other := range a.logins[1:] {
-			maps.Copy(a.logins[0], other)
+	a.satisfyAny = ing.text("satisfy") == "any" &&
+		(len(a.authMethods) > 1 || a.authMethods != nil && a.addresses != nil)
+	if a.satisfyAny {
+		for _, other := range a.authMethods[1:] {
+			maps.Copy(a.authMethods[0], other)
 		}
-		a.logins = a.logins[:1]
+		a.authMethods = a.authMethods[:1]
 	}
 	readLimits(ing)
 }
 
-// ranges parses a list of addresses and ranges.
-func ranges(list string) (out []netip.Prefix, err error) {
-	for _, item := range split(list) {
+// parseRanges parses a comma-separated list of IP addresses and CIDR ranges.
+func parseRanges(list string) (out []netip.Prefix, err error) {
+	for _, item := range splitList(list) {
 		prefix, err := netip.ParsePrefix(item)
 		if address, notOne := netip.ParseAddr(item); notOne == nil {
 			prefix, err = address.Prefix(address.BitLen())
@@ -101,45 +104,45 @@ func ranges(list string) (out []netip.Prefix, err error) {
 
 func (c *conversion) readAddresses(ing *ingress) {
 	allowKey := "whitelist-source-range"
-	if ing.own("allowlist-source-range") {
+	if ing.isSet("allowlist-source-range") {
 		allowKey = "allowlist-source-range"
 	}
 	addresses := Map{}
 	for _, list := range [][2]string{{"allow", allowKey}, {"deny", "denylist-source-range"}} {
 		field, key := list[0], list[1]
-		parsed, err := ranges(ing.text(key))
+		parsed, err := parseRanges(ing.text(key))
 		switch {
 		case err != nil:
 			ing.deny(key, err.Error())
-		case len(parsed) > 0 && c.controller.otherAddressHeader():
-			ing.deny(key, onlyForwardedFor)
+		case len(parsed) > 0 && c.controller.usesOtherAddressHeader():
+			ing.deny(key, onlyForwardedForNote)
 			fallthrough
 		case len(parsed) > 0:
 			addresses[field], ing.access.addresses = parsed, addresses
 		}
-		if len(parsed) > 0 && c.controller.own("block-cidrs") {
-			c.controller.differs("block-cidrs", "it also applies to paths with ranges of their own, which nginx "+
+		if len(parsed) > 0 && c.controller.isSet("block-cidrs") {
+			c.controller.markDifferent("block-cidrs", "it also applies to paths with ranges of their own, which nginx "+
 				"exempts. As in nginx, CORS preflights are answered before it")
 		}
-		if len(parsed) > 0 && c.controller.mayMissClients() {
+		if len(parsed) > 0 && c.controller.mayLoseClientIP() {
 			from := ing.settings
-			if !ing.own(key) {
+			if !ing.isSet(key) {
 				from = ing.inherited
 			}
-			from.differs(key, "Envoys may see the addresses of nodes, unless the EnvoyFleet of the GatewayClass has "+
-				"externalTrafficPolicy: Local. Add the Service of ingress-nginx to the input")
+			from.markDifferent(key, "Envoys may see the addresses of nodes, unless the EnvoyFleet of the GatewayClass "+
+				"has externalTrafficPolicy: Local. Add the Service of ingress-nginx to the input")
 		}
 	}
 }
 
 var validRealm = regexp.MustCompile(`^[ !#-\[\]-~]{0,128}$`)
 
-func readBasic(ing *ingress) Map {
+func readBasicAuth(ing *ingress) Map {
 	kind := ing.text("auth-type")
 	if kind == "" {
 		return nil
 	}
-	namespace, name := qualified(ing.text("auth-secret"), ing.namespace)
+	namespace, name := splitRef(ing.text("auth-secret"), ing.namespace)
 	realm := ing.text("auth-realm")
 	switch {
 	case kind != "basic":
@@ -151,7 +154,7 @@ func readBasic(ing *ingress) Map {
 	default:
 		basic := Map{"secretRef": Map{"name": name, "key": "auth"}}
 		if !validRealm.MatchString(realm) {
-			ing.differs("auth-realm",
+			ing.markDifferent("auth-realm",
 				`it is "Restricted", since a realm has at most 128 characters of ASCII, and no quote`)
 		} else if realm != "" {
 			basic["realm"] = realm
@@ -161,8 +164,8 @@ func readBasic(ing *ingress) Map {
 	return nil
 }
 
-// readLimits converts each of nginx's rates to two limits, since a bucket holds exactly the requests of its period: one
-// for the burst, and one with the next longer period for the rate.
+// readLimits converts each nginx rate to two rate limits, because a token bucket holds exactly the requests of its
+// period. The first limit enforces the burst. The second uses the next longer period, and enforces the rate.
 func readLimits(ing *ingress) {
 	a := &ing.access
 	limit := func(requests int, per string) {
@@ -182,21 +185,22 @@ func readLimits(ing *ingress) {
 		return
 	}
 	key := "limit-whitelist"
-	if ing.own("limit-allowlist") {
+	if ing.isSet("limit-allowlist") {
 		key = "limit-allowlist"
 	}
-	switch exempt, err := ranges(ing.text(key)); {
+	switch exempt, err := parseRanges(ing.text(key)); {
 	case err != nil:
-		ing.lose(key, err.Error())
+		ing.markLost(key, err.Error())
 	case len(exempt) > 0 && addressPattern(exempt) == "":
-		ing.lose(key, "only some dozen IPv4 ranges can be exempt. Raise the limits")
+		ing.markLost(key, "only some dozen IPv4 ranges can be exempt. Raise the limits")
 	default:
-		a.exempt = addressPattern(exempt)
+		a.exemptPattern = addressPattern(exempt)
 	}
 }
 
-// addressPattern returns an expression for an X-Forwarded-For that is one address of the IPv4 ranges, or "" if there is
-// none that is short enough. Envoy has replaced the header of a client that it does not trust by then.
+// addressPattern returns a regular expression that matches an X-Forwarded-For header with a single address from the
+// IPv4 ranges. It returns "" if there is no IPv4 range, or if the expression would be too long. For an untrusted
+// client, Envoy replaces the header before routes are matched.
 func addressPattern(all []netip.Prefix) string {
 	var branches []string
 	for _, prefix := range all {
@@ -215,7 +219,7 @@ func addressPattern(all []netip.Prefix) string {
 	return ""
 }
 
-// octetPattern returns an expression for count numbers from first on.
+// octetPattern returns a regular expression that matches count consecutive numbers, starting at first.
 func octetPattern(first, count int) string {
 	switch count {
 	case 1:
@@ -231,63 +235,65 @@ func octetPattern(first, count int) string {
 	return "(" + strings.Join(tens, "|") + ")"
 }
 
-// accessTo returns the access to a path. ingress-nginx asks for no login on the paths of no-auth-locations.
-func (ing *ingress) accessTo(path string) *access {
+// accessForPath returns the access settings for a path. ingress-nginx skips authentication on the paths in
+// no-auth-locations.
+func (ing *ingress) accessForPath(path string) *access {
 	a := &ing.access
 	exempt := ing.inherited.exemptPaths("no-auth-locations")
-	if len(a.logins) == 0 || !slices.ContainsFunc(exempt, func(p string) bool { return strings.HasPrefix(path, p) }) {
+	if len(a.authMethods) == 0 ||
+		!slices.ContainsFunc(exempt, func(p string) bool { return strings.HasPrefix(path, p) }) {
 		return a
 	}
-	if a.noLogin == nil {
-		a.noLogin = &access{addresses: a.addresses, limits: a.limits, exempt: a.exempt}
+	if a.withoutAuth == nil {
+		a.withoutAuth = &access{addresses: a.addresses, limits: a.limits, exemptPattern: a.exemptPattern}
 	}
-	return a.noLogin
+	return a.withoutAuth
 }
 
-// guards writes the AccessPolicies of an Ingress when a rule first needs them. Rules name them, so that a route answers
-// 500 while its policy is missing.
-func (c *conversion) guards(l *location) []guard {
+// policySetsFor returns the AccessPolicies for a location, and writes them to the output on first use. Rules refer to
+// the policies by name, so that a route answers 500 while its policy is missing.
+func (c *conversion) policySetsFor(l *location) []policySet {
 	ing := l.ingress
-	a := ing.accessTo(l.written)
-	if a.guards != nil {
-		return a.guards
+	a := ing.accessForPath(l.originalPath)
+	if a.policySets != nil {
+		return a.policySets
 	}
 	whole := Map{}
 	if a.addresses != nil {
 		whole["addresses"] = a.addresses
 	}
-	if a.anyWay {
+	if a.satisfyAny {
 		whole["satisfy"] = "Any"
 	}
 	var checks []string
-	for i, login := range a.logins {
+	for i, login := range a.authMethods {
 		if i == 0 {
 			whole["authentication"] = login
 		} else {
-			checks = append(checks, c.policy(ing, "login", Map{"authentication": login}))
+			checks = append(checks, c.addAccessPolicy(ing, "login", Map{"authentication": login}))
 		}
 	}
-	if a.limits != nil && a.exempt == "" {
+	if a.limits != nil && a.exemptPattern == "" {
 		whole["rateLimits"] = a.limits
 	}
 	if len(whole) > 0 {
-		checks = slices.Insert(checks, 0, c.policy(ing, "", whole))
+		checks = slices.Insert(checks, 0, c.addAccessPolicy(ing, "", whole))
 	}
 	var rest []string
-	if ing.denyName != "" {
-		rest = []string{ing.denyName}
+	if ing.denyPolicyName != "" {
+		rest = []string{ing.denyPolicyName}
 	}
-	a.guards = []guard{{nil, slices.Concat(rest, checks)}}
-	if a.exempt != "" {
-		limits := []string{c.policy(ing, "limits", Map{"rateLimits": a.limits})}
-		a.guards = []guard{{headerLike("X-Forwarded-For", a.exempt), a.guards[0].policies},
+	a.policySets = []policySet{{nil, slices.Concat(rest, checks)}}
+	if a.exemptPattern != "" {
+		limits := []string{c.addAccessPolicy(ing, "limits", Map{"rateLimits": a.limits})}
+		a.policySets = []policySet{{headerMatches("X-Forwarded-For", a.exemptPattern), a.policySets[0].policies},
 			{nil, slices.Concat(rest, limits, checks)}}
 	}
-	return a.guards
+	return a.policySets
 }
 
-func (c *conversion) policy(ing *ingress, suffix string, spec Map) string {
-	name := c.name("AccessPolicy", ing.namespace, ing.name, suffix)
-	ing.add(convert.New(convert.Fleetgate, "AccessPolicy", ing.namespace, name, spec))
+func (c *conversion) addAccessPolicy(ing *ingress, suffix string, spec Map) string {
+	name := c.uniqueName("AccessPolicy", ing.namespace, ing.name, suffix)
+	ing.addObject(convert.New(convert.FleetgateAPI, "AccessPolicy", ing.namespace, name, spec))
 	return name
 }

@@ -19,8 +19,9 @@ import (
 
 const experimentalGroup = "gateway.networking.x-k8s.io"
 
-// service returns the spec of a Service, and its port for a backend. Both are zero if the input lacks them.
-func (c *conversion) service(namespace string, b *networkingv1.IngressServiceBackend) (corev1.ServiceSpec,
+// lookupService returns the spec of a backend's Service, and the port that the backend refers to. Each result is zero
+// if the input lacks it.
+func (c *conversion) lookupService(namespace string, b *networkingv1.IngressServiceBackend) (corev1.ServiceSpec,
 	corev1.ServicePort) {
 	var service struct{ Spec corev1.ServiceSpec }
 	if o, ok := c.in.Get("", "Service", namespace, b.Name); !ok || o.Decode(&service) != nil {
@@ -30,7 +31,7 @@ func (c *conversion) service(namespace string, b *networkingv1.IngressServiceBac
 	i := slices.IndexFunc(ports, func(p corev1.ServicePort) bool {
 		return b.Port.Name != "" && p.Name == b.Port.Name || b.Port.Number == p.Port
 	})
-	if i < 0 { // ingress-nginx also accepts the port of the pods
+	if i < 0 { // ingress-nginx also accepts the target port
 		i = slices.IndexFunc(ports, func(p corev1.ServicePort) bool {
 			return p.TargetPort.String() == cmp.Or(b.Port.Name, strconv.Itoa(int(b.Port.Number)))
 		})
@@ -41,11 +42,11 @@ func (c *conversion) service(namespace string, b *networkingv1.IngressServiceBac
 	return service.Spec, ports[i]
 }
 
-// backendRef returns the reference with which an object of an Ingress, of the kind from, names a backend. It returns
-// nil if that is not converted.
+// backendRef returns a reference to a backend, for use in an object that is generated for an Ingress. from is the kind
+// of that object. It returns nil if the backend cannot be converted.
 func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.IngressServiceBackend,
 	from string) Map {
-	spec, port := c.service(namespace, b)
+	spec, port := c.lookupService(namespace, b)
 	number := int(cmp.Or(port.Port, b.Port.Number))
 	switch {
 	case number == 0 && len(spec.Ports) > 0 && spec.Type != corev1.ServiceTypeExternalName:
@@ -53,24 +54,24 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 			"answers 503", b.Port.Name))
 		return nil
 	case number == 0:
-		ing.lose("Service "+b.Name, fmt.Sprintf("routes name ports by number, and the input does not have the port "+
-			"%q, so its rules answer 500. Add the Service to the input", b.Port.Name))
+		ing.markLost("Service "+b.Name, fmt.Sprintf("routes name ports by number, and the input does not have the "+
+			"port %q, so its rules answer 500. Add the Service to the input", b.Port.Name))
 		return nil
-	case spec.Type == corev1.ServiceTypeExternalName && c.controller.enabled("disable-svc-external-name"):
+	case spec.Type == corev1.ServiceTypeExternalName && c.controller.flagEnabled("disable-svc-external-name"):
 		ing.notes.Different("Service "+b.Name, "its rules answer 500, where --disable-svc-external-name gives 503")
 		return nil
 	case spec.Type == corev1.ServiceTypeExternalName:
 		u := &url.URL{Scheme: "http", Host: net.JoinHostPort(spec.ExternalName, strconv.Itoa(number))}
-		if ing.speaksTLS() && from != "AccessPolicy" {
+		if ing.usesBackendTLS() && from != "AccessPolicy" {
 			u.Scheme = "https"
 		}
-		ref, err := c.backendAt(ing, u, from)
+		ref, err := c.backendForURL(ing, u, from)
 		if err != nil {
-			ing.lose("Service "+b.Name, "its rules answer 500, because "+err.Error())
+			ing.markLost("Service "+b.Name, "its rules answer 500, because "+err.Error())
 		}
 		return ref
 	case from != "AccessPolicy" && !c.controller.isDefaultService(b):
-		c.tuneBackend(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
+		c.addBackendPolicies(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
 	}
 	return c.serviceRef(ing, namespace, b.Name, number, from)
 }
@@ -79,18 +80,18 @@ func (c *conversion) serviceRef(ing *ingress, namespace, name string, port int, 
 	ref := Map{"name": name, "port": port}
 	if namespace != ing.namespace {
 		ref["namespace"] = namespace
-		c.grant(ing.notes, from, ing.namespace, "Service", namespace, name)
+		c.addGrant(ing.notes, from, ing.namespace, "Service", namespace, name)
 	}
 	return ref
 }
 
-var clusterName = regexp.MustCompile(`^([-a-z0-9]+)(?:\.([-a-z0-9]+)(\.svc(?:\.[-a-z0-9.]+)?)?)?$`)
+var serviceDNSName = regexp.MustCompile(`^([-a-z0-9]+)(?:\.([-a-z0-9]+)(\.svc(?:\.[-a-z0-9.]+)?)?)?$`)
 
-// backendAt returns the backend for the host of a URL: a Service, or an XBackend for a host outside of the cluster.
-func (c *conversion) backendAt(ing *ingress, u *url.URL, from string) (Map, error) {
+// backendForURL returns a reference to the host of a URL: a Service, or an XBackend if the host is outside the cluster.
+func (c *conversion) backendForURL(ing *ingress, u *url.URL, from string) (Map, error) {
 	host := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
 	port, _ := strconv.Atoi(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
-	if m := clusterName.FindStringSubmatch(host); m != nil && host != "localhost" {
+	if m := serviceDNSName.FindStringSubmatch(host); m != nil && host != "localhost" {
 		namespace := cmp.Or(m[2], ing.namespace)
 		if _, known := c.in.Get("", "Service", namespace, m[1]); known || m[2] == "" || m[3] != "" {
 			if u.Scheme != "http" {
@@ -109,48 +110,53 @@ func (c *conversion) backendAt(ing *ingress, u *url.URL, from string) (Map, erro
 			"validation": Map{"hostname": host, "wellKnownCACertificates": "System"}}
 		ing.notes.Different(host, "it must present a certificate of a public authority, which nginx does not check")
 	}
-	name := c.once(ing.notes, experimentalGroup+"/v1alpha1", "XBackend", ing.namespace, host, spec)
+	name := c.addOnce(ing.notes, experimentalGroup+"/v1alpha1", "XBackend", ing.namespace, host, spec)
 	return Map{"group": experimentalGroup, "kind": "XBackend", "name": name}, nil
 }
 
-func (ing *ingress) protocol() string { return strings.ToUpper(ing.text("backend-protocol")) }
+func (ing *ingress) backendProtocol() string { return strings.ToUpper(ing.text("backend-protocol")) }
 
-func (ing *ingress) speaksTLS() bool { return ing.protocol() == "HTTPS" || ing.protocol() == "GRPCS" }
+func (ing *ingress) usesBackendTLS() bool {
+	return ing.backendProtocol() == "HTTPS" || ing.backendProtocol() == "GRPCS"
+}
 
-// readBackendProtocol decides between HTTPRoutes and GRPCRoutes. An HTTPRoute carries gRPC too, if the Service says so.
+// readBackendProtocol decides whether an Ingress becomes HTTPRoutes or GRPCRoutes. An HTTPRoute can carry gRPC too, if
+// the Service port declares a suitable appProtocol.
 func (c *conversion) readBackendProtocol(ing *ingress) {
-	switch ing.protocol() {
+	switch ing.backendProtocol() {
 	case "", "HTTP", "HTTPS":
 		return
 	case "FCGI", "AUTO_HTTP":
-		ing.lose("backend-protocol", "the backend gets plain HTTP. Make sure that it understands that")
+		ing.markLost("backend-protocol", "the backend gets plain HTTP. Make sure that it understands that")
 		return
 	case "GRPC", "GRPCS":
 	default:
-		ing.invalid("backend-protocol", "a protocol that it knows")
+		ing.markInvalid("backend-protocol", "a protocol that it knows")
 		return
 	}
-	declared, expressible := true, !ing.own("rewrite-target") && !ing.own("upstream-vhost") &&
-		!ing.own("permanent-redirect") && !ing.own("temporal-redirect") && !ing.own("app-root")
+	declared, expressible := true, !ing.isSet("rewrite-target") && !ing.isSet("upstream-vhost") &&
+		!ing.isSet("permanent-redirect") && !ing.isSet("temporal-redirect") && !ing.isSet("app-root")
 	for _, s := range ing.servers {
-		expressible = expressible && !s.answersBySnippet() // a GRPCRoute would be tried before these answers
+		// A GRPCRoute would take precedence over a snippet's replies.
+		expressible = expressible && !s.hasSnippetReply()
 		for _, l := range s.locationsOf[ing] {
 			if l.backend != nil {
-				_, port := c.service(ing.namespace, l.backend)
+				_, port := c.lookupService(ing.namespace, l.backend)
 				declared = declared && port.AppProtocol != nil &&
 					slices.Contains([]string{"kubernetes.io/h2c", "grpc"}, *port.AppProtocol)
-				expressible = expressible && !s.regex && callPath.MatchString(l.written)
+				expressible = expressible && !s.usesRegex && grpcPath.MatchString(l.originalPath)
 			}
 		}
 	}
 	ing.grpc = !declared && expressible
 	if ing.grpc {
-		ing.differs("backend-protocol", "a GRPCRoute takes only gRPC calls, by whole names of services and methods")
+		ing.markDifferent("backend-protocol", "a GRPCRoute takes only gRPC calls, by whole names of services "+
+			"and methods")
 	} else if !declared {
-		ing.lose("backend-protocol", "a GRPCRoute cannot have these paths or filters. Set appProtocol: "+
+		ing.markLost("backend-protocol", "a GRPCRoute cannot have these paths or filters. Set appProtocol: "+
 			"kubernetes.io/h2c in the Service's port")
 	}
 }
 
-// callPath matches the paths that name all calls, a service, or a method.
-var callPath = regexp.MustCompile(`^/(?:([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:/([A-Za-z_]\w*)?)?)?$`)
+// grpcPath matches the paths that select all gRPC calls, one service, or one method.
+var grpcPath = regexp.MustCompile(`^/(?:([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:/([A-Za-z_]\w*)?)?)?$`)

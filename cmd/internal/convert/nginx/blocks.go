@@ -10,47 +10,48 @@ import (
 	"strings"
 )
 
-// blocklist holds the values of one header that the ConfigMap refuses on all hosts. They become rules of the Gateway's
-// AccessPolicy, which also covers the routes that are added later.
+// blocklist holds the values of one header that the ConfigMap blocks on all hosts. The values become rules of the
+// Gateway's AccessPolicy, which also covers routes that are added later.
 type blocklist struct {
-	key, header string
-	values      []string // whole values
-	texts       []string // parts of values
-	hasCase     bool     // nginx compares one of them in its own case, whereas a rule that denies takes any
+	key, header   string
+	values        []string // blocked if the header equals one of them
+	substrings    []string // blocked if the header contains one of them
+	caseSensitive bool     // nginx matches some entry case-sensitively, whereas a Deny rule ignores case
 }
 
-// These limits leave room for both lists in one AccessPolicy.
+// These limits let both blocklists fit into one AccessPolicy.
 const (
 	valuesPerRule = 16
 	rulesPerList  = 15
 )
 
-// literal matches an expression without operators.
-const literal = `(?:[^\\.^$|?*+()\[\]{}]|\\[^A-Za-z0-9])+`
+// literalPattern matches a regular expression that has no operators.
+const literalPattern = `(?:[^\\.^$|?*+()\[\]{}]|\\[^A-Za-z0-9])+`
 
 var (
-	policyValue = regexp.MustCompile(`^[!-~]([ -~]{0,254}[!-~])?$`)
-	literals    = regexp.MustCompile(literal)
-	backslashed = regexp.MustCompile(`\\(.)`)
-	// search matches A|B, (A|B) and (?:A|B) of one or more literals, with or without .* at either end.
-	search = regexp.MustCompile(fmt.Sprintf(`^(?:\^?\.\*)?(?:(%[1]s)|\((?:\?:)?(%[1]s)\))(?:\.\*\$?)?$`,
-		literal+`(?:\|`+literal+`)*`))
+	validRuleValue = regexp.MustCompile(`^[!-~]([ -~]{0,254}[!-~])?$`)
+	literalRegexp  = regexp.MustCompile(literalPattern)
+	escapedChar    = regexp.MustCompile(`\\(.)`)
+	// substringSearch matches one or more alternative literals, written as A|B, (A|B) or (?:A|B), with an optional .*
+	// at either end.
+	substringSearch = regexp.MustCompile(fmt.Sprintf(`^(?:\^?\.\*)?(?:(%[1]s)|\((?:\?:)?(%[1]s)\))(?:\.\*\$?)?$`,
+		literalPattern+`(?:\|`+literalPattern+`)*`))
 )
 
 // readBlocklists reads block-user-agents and block-referers.
 func (k *controller) readBlocklists() {
 	for _, b := range []blocklist{{key: "block-user-agents", header: "User-Agent"},
 		{key: "block-referers", header: "Referer"}} {
-		if err := b.read(split(k.text(b.key))); err != nil {
+		if err := b.read(splitList(k.text(b.key))); err != nil {
 			k.deny(b.key, "ALL hosts of the Gateway get 403, because "+err.Error())
 		} else if len(b.rules()) > 0 {
-			k.differs(b.key, b.difference())
+			k.markDifferent(b.key, b.describeDifferences())
 			k.blocklists = append(k.blocklists, b)
 		}
 	}
 }
 
-// read parses the items as the keys of nginx's map, into which ingress-nginx pastes them.
+// read parses the items as keys of an nginx map block, because ingress-nginx pastes them into one.
 func (b *blocklist) read(items []string) error {
 	for _, item := range items {
 		parsed, _ := parseDirectives(item + " 1;")
@@ -70,47 +71,47 @@ func (b *blocklist) read(items []string) error {
 	return nil
 }
 
-// add adds what a key of a map matches. It reports whether a rule can express that.
+// add adds the values that one key of the nginx map matches. It reports whether a rule can express the key.
 func (b *blocklist) add(key string) bool {
 	list, found := &b.values, []string{strings.TrimPrefix(key, `\`)}
 	if pattern, isExpression := strings.CutPrefix(key, "~"); isExpression {
 		pattern, ignoresCase := strings.CutPrefix(pattern, "*")
-		b.hasCase = b.hasCase || !ignoresCase
-		found = searchedTexts(pattern)
+		b.caseSensitive = b.caseSensitive || !ignoresCase
+		found = searchedSubstrings(pattern)
 		if found != nil {
-			list = &b.texts
+			list = &b.substrings
 		} else {
 			found = []string{wholeValue(pattern)}
 		}
 	}
 	*list = append(*list, found...)
-	return !slices.ContainsFunc(found, func(v string) bool { return !policyValue.MatchString(v) })
+	return !slices.ContainsFunc(found, func(v string) bool { return !validRuleValue.MatchString(v) })
 }
 
-// difference describes how the rules differ from nginx's map.
-func (b *blocklist) difference() string {
+// describeDifferences describes how the rules differ from nginx's map.
+func (b *blocklist) describeDifferences() string {
 	each := []string{"the preflights of enable-cors are answered before this check"}
 	if b.values != nil {
 		each = append(each, "a value is also refused as one element of a list with commas")
 	}
-	if b.hasCase {
+	if b.caseSensitive {
 		each = append(each, "an expression with ~ is refused in any case, like one with ~*")
 	}
 	return strings.Join(each, ", and ")
 }
 
-// searchedTexts returns the texts of which a value must contain one to match an expression. It returns nil if the
-// expression asks for anything else.
-func searchedTexts(pattern string) (texts []string) {
-	if m := search.FindStringSubmatch(pattern); m != nil {
-		for _, text := range literals.FindAllString(m[1]+m[2], -1) {
-			texts = append(texts, backslashed.ReplaceAllString(text, "$1"))
+// searchedSubstrings returns the alternatives of a regular expression that only searches for literal substrings. It
+// returns nil for any other expression.
+func searchedSubstrings(pattern string) (texts []string) {
+	if m := substringSearch.FindStringSubmatch(pattern); m != nil {
+		for _, text := range literalRegexp.FindAllString(m[1]+m[2], -1) {
+			texts = append(texts, escapedChar.ReplaceAllString(text, "$1"))
 		}
 	}
 	return texts
 }
 
-// wholeValue returns the only value that an expression matches, or "" unless it is ^LITERAL$.
+// wholeValue returns the literal of a regular expression of the form ^LITERAL$, or "" for any other expression.
 func wholeValue(pattern string) string {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil || strings.Contains(pattern, "(?") || re.Op != syntax.OpConcat || len(re.Sub) != 3 ||
@@ -128,7 +129,7 @@ func (b *blocklist) rules() (rules []Map) {
 		}
 	}
 	deny("anyOf", b.values)
-	deny("contains", b.texts)
+	deny("contains", b.substrings)
 	return rules
 }
 

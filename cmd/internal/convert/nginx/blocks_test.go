@@ -17,11 +17,12 @@ func TestSearchesBecomeTextsThatAHeaderContains(t *testing.T) {
 		"~a|b":                 {"a", "b"},
 	} {
 		var b blocklist
-		if err := b.read(split(list)); err != nil || !slices.Equal(b.texts, want) || b.values != nil {
+		if err := b.read(splitList(list)); err != nil || !slices.Equal(b.substrings, want) || b.values != nil {
 			t.Errorf("%s: want the texts %q, got %+v (%v)", list, want, b, err)
 		}
-		if differs := strings.Contains(b.difference(), "in any case"); differs == strings.Contains(list, "~*") {
-			t.Errorf("%s: the difference is %q", list, b.difference())
+		differs := strings.Contains(b.describeDifferences(), "in any case")
+		if differs == strings.Contains(list, "~*") {
+			t.Errorf("%s: the difference is %q", list, b.describeDifferences())
 		}
 	}
 }

@@ -8,24 +8,24 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 )
 
-// canary is an Ingress that takes a part of the requests of a location.
+// canary is an Ingress that receives a share of the requests to a location.
 type canary struct {
 	ingress *ingress
 	backend *networkingv1.IngressServiceBackend
 }
 
-// maxWeight is the limit of a backendRef.
+// maxWeight is the largest weight that a backendRef may have.
 const maxWeight = 1_000_000
 
-// choice says how the requests with a header are shared between the main backend and the canary.
-type choice struct {
-	header       Map // nil = all other requests
+// canarySplit holds the weights of the main backend and the canary for the requests that match a header.
+type canarySplit struct {
+	header       Map // nil matches all other requests
 	main, canary int
 }
 
-func (cl *class) addCanary(ing *ingress) {
-	if ing.object.Doubt != "" {
-		ing.lose("the manifest", ing.object.Doubt)
+func (cl *ingressClass) addCanary(ing *ingress) {
+	if ing.object.Uncertainty != "" {
+		ing.markLost("the manifest", ing.object.Uncertainty)
 	}
 	for _, rule := range ing.spec.Rules {
 		if rule.HTTP == nil {
@@ -40,11 +40,11 @@ func (cl *class) addCanary(ing *ingress) {
 	}
 }
 
-// addCanary joins a path of a canary to the locations with the same path. The server may be nil.
+// addCanary attaches one path of a canary Ingress to the locations with the same path. The receiver may be nil.
 func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngressPath) {
 	path, found := cmp.Or(p.Path, "/"), false
 	for _, key := range []locationKey{{path: path}, {path: path + "/"}, {path, true}} {
-		if s == nil || p.Backend.Service == nil || s.byKey[key] == nil || s.byKey[key].written != path {
+		if s == nil || p.Backend.Service == nil || s.byKey[key] == nil || s.byKey[key].originalPath != path {
 			continue
 		}
 		l := s.byKey[key]
@@ -57,20 +57,20 @@ func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngress
 		}
 	}
 	if !found {
-		ing.lose("canary", "the input has no main Ingress for "+host+path+". Convert both together")
+		ing.markLost("canary", "the input has no main Ingress for "+host+path+". Convert both together")
 	}
 }
 
-// spreadCanaries gives a canary all locations with the backend of its main path. ingress-nginx keeps it with the port
-// of the Service, and not with the path.
-func (cl *class) spreadCanaries() {
+// propagateCanaries extends each canary to all locations that use the same backend as its main path. ingress-nginx
+// attaches a canary to the Service port, not to the path.
+func (cl *ingressClass) propagateCanaries() {
 	type upstream struct {
 		namespace string
 		backend   networkingv1.IngressServiceBackend
 	}
 	byUpstream := map[upstream]*location{}
 	var others []*location
-	for _, s := range cl.hosts {
+	for _, s := range cl.serverList {
 		for _, l := range s.locations {
 			if key := (upstream{l.ingress.namespace, *l.backend}); l.canary == nil {
 				others = append(others, l)
@@ -86,46 +86,48 @@ func (cl *class) spreadCanaries() {
 		}
 		l.canary = main.canary
 		if l.ingress != main.ingress {
-			l.canary.ingress.notes.Record(l.ingress.object.String(), verdicts[exact], "the canary also takes requests "+
-				"of this Ingress, as in ingress-nginx, since it has the same backend as "+main.ingress.object.String())
+			l.canary.ingress.notes.Record(l.ingress.object.String(), verdictBySupport[exact], "the canary also takes "+
+				"requests of this Ingress, as in ingress-nginx, since it has the same backend as "+
+				main.ingress.object.String())
 		}
 	}
 }
 
 func headerIs(name, value string) Map { return Map{"name": name, "value": value} }
 
-func headerLike(name, pattern string) Map {
+func headerMatches(name, pattern string) Map {
 	return Map{"type": "RegularExpression", "name": name, "value": pattern}
 }
 
 func cookieIs(name, value string) Map {
-	return headerLike("Cookie", `(.*;\s*)?`+regexp.QuoteMeta(name)+"="+value+"(;.*)?")
+	return headerMatches("Cookie", `(.*;\s*)?`+regexp.QuoteMeta(name)+"="+value+"(;.*)?")
 }
 
-// choices returns the canary's rules in the order of their precedence. sticky is the cookie that keeps a choice.
-func (k *canary) choices(sticky string) (out []choice) {
+// splits returns the canary's traffic splits in order of precedence. sticky names the cookie that pins a session to one
+// side, or is "".
+func (k *canary) splits(sticky string) (out []canarySplit) {
 	ing := k.ingress
 	either := func(match func(name, value string) Map, name string) {
-		out = append(out, choice{match(name, "always"), 0, 1}, choice{match(name, "never"), 1, 0})
+		out = append(out, canarySplit{match(name, "always"), 0, 1}, canarySplit{match(name, "never"), 1, 0})
 	}
 	if sticky != "" {
 		either(cookieIs, sticky)
 	}
-	switch header := ing.checked("canary-by-header", headerName); {
+	switch header := ing.validText("canary-by-header", headerName); {
 	case header == "":
-	case ing.checked("canary-by-header-value", headerValue) != "":
-		out = append(out, choice{headerIs(header, ing.text("canary-by-header-value")), 0, 1})
-	case ing.checked("canary-by-header-pattern", headerValue) != "":
+	case ing.validText("canary-by-header-value", headerValue) != "":
+		out = append(out, canarySplit{headerIs(header, ing.text("canary-by-header-value")), 0, 1})
+	case ing.validText("canary-by-header-pattern", headerValue) != "":
 		pattern := ing.text("canary-by-header-pattern")
 		if _, err := regexp.Compile(pattern); err != nil {
-			ing.lose("canary-by-header-pattern", "RE2 cannot read this expression. Write one without lookaheads")
+			ing.markLost("canary-by-header-pattern", "RE2 cannot read this expression. Write one without lookaheads")
 			break
 		}
-		out = append(out, choice{headerLike(header, ".*(?:"+pattern+").*"), 0, 1})
+		out = append(out, canarySplit{headerMatches(header, ".*(?:"+pattern+").*"), 0, 1})
 	default:
 		either(headerIs, header)
 	}
-	if cookie := ing.checked("canary-by-cookie", cookieName); cookie != "" {
+	if cookie := ing.validText("canary-by-cookie", cookieName); cookie != "" {
 		either(cookieIs, cookie)
 	}
 	total := max(100, ing.number("canary-weight-total", 100))
@@ -133,11 +135,11 @@ func (k *canary) choices(sticky string) (out []choice) {
 	if total > maxWeight {
 		weight, total = weight*maxWeight/total, maxWeight
 	}
-	return append(out, choice{nil, total - weight, weight})
+	return append(out, canarySplit{nil, total - weight, weight})
 }
 
-// stickyCookie returns the name of the cookie that keeps a session with the canary or away from it, or "". Without it,
-// each request would be judged anew.
+// stickyCookie returns the name of the cookie that pins a session to the canary or to the main backend, or "". Without
+// the cookie, the backend would be chosen anew for each request.
 func (k *canary) stickyCookie(main *ingress) string {
 	if main.traffic.cookie == "" || strings.EqualFold(k.ingress.text("affinity-canary-behavior"), "legacy") {
 		return ""

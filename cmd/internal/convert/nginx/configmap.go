@@ -1,27 +1,27 @@
 package nginx
 
-// likeAnnotation returns the entry of some keys that are defaults for an annotation.
-func likeAnnotation(names, annotation string) entry {
+// sameAsAnnotation returns the table entry for ConfigMap keys that provide the default of an annotation.
+func sameAsAnnotation(names, annotation string) tableEntry {
 	e := annotationsByName[annotation]
 	e.names = names
 	return e
 }
 
-const lastAddress = "Without proxy-real-ip-cidr, the client is the last address in X-Forwarded-For, and not the " +
+const lastAddressNote = "Without proxy-real-ip-cidr, the client is the last address in X-Forwarded-For, and not the " +
 	"first. With the PROXY protocol, these headers are not read"
 
-// configMapKeys has every key of the ConfigMap that ingress-nginx obeys, by name or by a pattern. Where it denies,
-// it denies the whole Gateway.
-var configMapKeys = []entry{
+// configMapKeys lists every ConfigMap key that ingress-nginx obeys, by name or by pattern. An entry marked denies makes
+// the whole Gateway fail closed.
+var configMapKeys = []tableEntry{
 	{"ssl-redirect force-ssl-redirect whitelist-source-range denylist-source-range proxy-body-size " +
 		"proxy-connect-timeout global-auth-signin-redirect-param global-auth-response-headers " +
 		"preserve-trailing-slash service-upstream", exact, "", "as the annotation"},
-	likeAnnotation("proxy-read-timeout proxy-send-timeout", "proxy-read-timeout"),
-	likeAnnotation("proxy-next-upstream proxy-next-upstream-tries", "proxy-next-upstream"),
-	likeAnnotation("load-balance", "load-balance"),
-	likeAnnotation("custom-http-errors", "custom-http-errors"),
-	likeAnnotation("global-auth-url", "auth-url"),
-	likeAnnotation("global-auth-signin", "auth-signin"),
+	sameAsAnnotation("proxy-read-timeout proxy-send-timeout", "proxy-read-timeout"),
+	sameAsAnnotation("proxy-next-upstream proxy-next-upstream-tries", "proxy-next-upstream"),
+	sameAsAnnotation("load-balance", "load-balance"),
+	sameAsAnnotation("custom-http-errors", "custom-http-errors"),
+	sameAsAnnotation("global-auth-url", "auth-url"),
+	sameAsAnnotation("global-auth-signin", "auth-signin"),
 	{"hsts hsts-max-age hsts-include-subdomains hsts-preload add-headers proxy-set-headers hide-headers", exact, "",
 		"header modifiers in each rule"},
 	{"http-redirect-code no-tls-redirect-locations no-auth-locations retry-non-idempotent", exact, "", "in each rule"},
@@ -34,14 +34,14 @@ var configMapKeys = []entry{
 		"ssl-protocols proxy-real-ip-cidr", exact, "", "the Gateway's EnvoyFleet"},
 	{"ssl-ciphers", different, "", "suites that Envoy lacks are left out"},
 	{"use-forwarded-headers", different, "",
-		"X-Forwarded-Host is passed on, but does not replace Host. " + lastAddress +
+		"X-Forwarded-Host is passed on, but does not replace Host. " + lastAddressNote +
 			", so a proxy that ends TLS must connect to port 443, or redirects to HTTPS are endless"},
-	{"enable-real-ip", different, "", lastAddress},
-	{"http-snippet server-snippet location-snippet", exact, "", knownSnippets},
-	{"main-snippet", needless, "", "it may tune nginx. Any other directive denies"},
-	likeAnnotation("global-auth-snippet", "auth-snippet"),
-	{"*-snippet", denies, "", snippets},
-	{"enable-modsecurity enable-owasp-modsecurity-crs", denies, "false", firewall},
+	{"enable-real-ip", different, "", lastAddressNote},
+	{"http-snippet server-snippet location-snippet", exact, "", knownSnippetNote},
+	{"main-snippet", noEffect, "", "it may tune nginx. Any other directive denies"},
+	sameAsAnnotation("global-auth-snippet", "auth-snippet"),
+	{"*-snippet", denies, "", unknownSnippetNote},
+	{"enable-modsecurity enable-owasp-modsecurity-crs", denies, "false", firewallNote},
 	{"block-user-agents block-referers", different, "", "rules of the Gateway's AccessPolicy, which also refuse a " +
 		"value in a list with commas. `~*TEXT`, `~*.*TEXT.*`, `~*(A|B)` and `~*^TEXT$` convert, and with `~` they " +
 		"also take any case. With any other expression, all hosts get 403"},
@@ -51,14 +51,14 @@ var configMapKeys = []entry{
 	{"forwarded-for-header", lost, "X-Forwarded-For", "only X-Forwarded-For is read, so Ingresses with address " +
 		"ranges deny. Let the proxy in front set it"},
 	{"global-external-auth", denies, "", "write it with the keys that begin with global-auth"},
-	likeAnnotation("global-auth-cache-*", "auth-cache-key"),
-	likeAnnotation("global-auth-request-redirect", "auth-request-redirect"),
-	likeAnnotation("global-auth-always-set-cookie", "auth-always-set-cookie"),
-	likeAnnotation("limit-rate limit-rate-after", "limit-rate"),
-	likeAnnotation("proxy-next-upstream-timeout", "proxy-next-upstream-timeout"),
-	likeAnnotation("proxy-http-version", "proxy-http-version"),
-	likeAnnotation("use-port-in-redirects", "use-port-in-redirects"),
-	{"proxy-cookie-* proxy-redirect-*", lost, "off", byHand},
+	sameAsAnnotation("global-auth-cache-*", "auth-cache-key"),
+	sameAsAnnotation("global-auth-request-redirect", "auth-request-redirect"),
+	sameAsAnnotation("global-auth-always-set-cookie", "auth-always-set-cookie"),
+	sameAsAnnotation("limit-rate limit-rate-after", "limit-rate"),
+	sameAsAnnotation("proxy-next-upstream-timeout", "proxy-next-upstream-timeout"),
+	sameAsAnnotation("proxy-http-version", "proxy-http-version"),
+	sameAsAnnotation("use-port-in-redirects", "use-port-in-redirects"),
+	{"proxy-cookie-* proxy-redirect-*", lost, "off", setInBackendNote},
 	{"limit-req-status-code", lost, "429", "excess requests get 429. Let clients expect it"},
 	{"log-format-* *access-log* skip-access-log-urls enable-syslog syslog-*", lost, "false",
 		"Envoy has a log of its own. Set accessLog in the EnvoyFleet"},
@@ -67,7 +67,7 @@ var configMapKeys = []entry{
 		"For curves, set tls in the EnvoyFleet"},
 	{"allow-snippet-annotations annotations-risk-level annotation-value-word-blocklist", exact, "", "the Ingresses " +
 		"and the snippets that ingress-nginx ignores are left out"},
-	{"allow-* annotation* global-allowed-response-headers strict-validate-path-type", needless,
+	{"allow-* annotation* global-allowed-response-headers strict-validate-path-type", noEffect,
 		"", "it limits what Ingresses may ask for. All that they ask for is converted"},
 	{"*buffer* *hash-* *worker-* *-header-timeout client-body-timeout keep-alive-requests upstream-keepalive-* " +
 		"http2-* use-http2 gzip-* brotli-* ssl-session-* ssl-dh-param ssl-reject-handshake error-log-* disable-ipv6* " +
@@ -75,11 +75,11 @@ var configMapKeys = []entry{
 		"ignore-invalid-headers limit-conn-* proxy-stream-* lua-shared-dicts default-type debug-connections " +
 		"generate-request-id compute-full-forwarded-for proxy-add-original-uri-header relative-redirects " +
 		"forwarded-for-proxy-protocol-header forwarded-host-header ssl-early-data proxy-max-temp-file-size",
-		needless, "", "it tunes nginx, and Envoy keeps its own defaults"},
+		noEffect, "", "it tunes nginx, and Envoy keeps its own defaults"},
 }
 
-// silentDefaults is what ingress-nginx does without being asked.
-var silentDefaults = []entry{
+// implicitDefaults lists the behaviors that ingress-nginx has without any configuration.
+var implicitDefaults = []tableEntry{
 	{"limits", exact, "", "the Gateway's TrafficPolicy has 1 MiB for bodies, 60 s of silence, and round robin"},
 	{"HTTPS", different, "", "hosts with a certificate get 308 and HSTS, but the redirect keeps a trailing slash. " +
 		"Without a default certificate, the handshake fails for other hosts"},

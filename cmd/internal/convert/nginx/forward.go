@@ -11,12 +11,13 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// readForward returns the forward authentication of an Ingress, or that of the ConfigMap, or nil.
-func (c *conversion) readForward(ing *ingress) Map {
+// readForwardAuth returns the forward authentication of an Ingress, which defaults to the global setting in the
+// ConfigMap. It returns nil if there is none.
+func (c *conversion) readForwardAuth(ing *ingress) Map {
 	from, prefix := ing.settings, "auth-"
-	if !ing.own("auth-url") {
+	if !ing.isSet("auth-url") {
 		from, prefix = ing.inherited, "global-auth-"
-		if !from.own("global-auth-url") || !ing.flag("enable-global-auth", true) {
+		if !from.isSet("global-auth-url") || !ing.boolean("enable-global-auth", true) {
 			return nil
 		}
 	}
@@ -29,31 +30,33 @@ func (c *conversion) readForward(ing *ingress) Map {
 		ing.deny(prefix+"snippet", err.Error()+". Express the snippet in the forward authentication")
 	}
 	forward := Map{"backendRef": server, "path": path}
-	if headers := split(from.text(prefix + "response-headers")); len(headers) > 0 {
+	if headers := splitList(from.text(prefix + "response-headers")); len(headers) > 0 {
 		forward["responseHeaders"] = headers
 	}
 	if page := from.text(prefix + "signin"); page != "" {
 		if signIn, ok := readSignIn(page, cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")); ok {
 			forward["signIn"] = signIn
 		} else {
-			from.lose(prefix+"signin", "it is no URL without variables, so browsers get 401. Set signIn.url")
+			from.markLost(prefix+"signin", "it is no URL without variables, so browsers get 401. Set signIn.url")
 		}
 	}
-	c.keepAlive(ing, server)
+	c.addAuthKeepalive(ing, server)
 	return Map{"forward": forward}
 }
 
-// sentToServer matches the directives for the headers that every server of forward authentication gets.
-var sentToServer = regexp.MustCompile(`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
+// defaultAuthHeader matches the directives that set a header which Fleetgate sends to every authorization server
+// anyway.
+var defaultAuthHeader = regexp.MustCompile(`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
 	`X-(Forwarded|Original)-Method \$request_method|X-Forwarded-Proto \$scheme|X-Forwarded-Uri \$request_uri|` +
 	`X-Original-URL \$scheme://\$(http_)?host\$request_uri|X-(Forwarded-For|Real-IP) \$remote_addr)$`)
 
-// checkAuthSnippet returns an error if a snippet asks for anything that the server does not get anyway.
+// checkAuthSnippet returns an error if an auth-snippet does anything but set headers that the authorization server gets
+// anyway.
 func checkAuthSnippet(text string) error {
 	all, err := parseDirectives(text)
 	for _, d := range all {
-		if d.block != nil || !sentToServer.MatchString(d.String()) {
-			return unsupported(d.name)
+		if d.block != nil || !defaultAuthHeader.MatchString(d.String()) {
+			return unsupportedError(d.name)
 		}
 	}
 	return err
@@ -69,24 +72,25 @@ func (c *conversion) authServer(ing *ingress, address string) (server Map, path 
 		return nil, "", errors.New("it is no URL, or has a password. Write the forward authentication yourself")
 	case !requestURI.MatchString(u.RequestURI()):
 		return nil, "", errors.New("its path has variables. Let the server read X-Original-URL")
-	case isOwnHost(u.Hostname()):
-		server, err = c.serviceAt(ing, u.Path)
+	case isHostVariable(u.Hostname()):
+		server, err = c.serviceForPath(ing, u.Path)
 	default:
-		server, err = c.backendAt(ing, u, "AccessPolicy")
+		server, err = c.backendForURL(ing, u, "AccessPolicy")
 	}
 	return server, u.RequestURI(), err
 }
 
-// serviceAt returns the Service that answers a path on all hosts of an Ingress. nginx asks it by a request to itself.
-func (c *conversion) serviceAt(ing *ingress, path string) (Map, error) {
+// serviceForPath returns the Service that serves a path on all hosts of an Ingress. When auth-url names the request's
+// own host, nginx reaches that Service by sending a request to itself.
+func (c *conversion) serviceForPath(ing *ingress, path string) (Map, error) {
 	var refs []Map
 	for _, s := range ing.servers {
 		if s.onlyRedirects {
 			continue
 		}
-		l := s.locate(path)
-		if l == nil || l.ingress == ing || l.backend == nil || l.ingress.own("rewrite-target") ||
-			l.ingress.own("backend-protocol") || len(l.ingress.restrictions()) > 0 {
+		l := s.findLocation(path)
+		if l == nil || l.ingress == ing || l.backend == nil || l.ingress.isSet("rewrite-target") ||
+			l.ingress.isSet("backend-protocol") || len(l.ingress.restrictions()) > 0 {
 			return nil, errors.New("no plain Ingress of the input serves this path on " + s.host +
 				". Name the server's Service in the URL")
 		}
@@ -99,8 +103,9 @@ func (c *conversion) serviceAt(ing *ingress, path string) (Map, error) {
 	return refs[0], nil
 }
 
-// locate returns the location of a path, or nil if only an expression could tell.
-func (s *server) locate(path string) *location {
+// findLocation returns the location that serves a path. It returns nil if there is none, or if the result depends on a
+// regular expression.
+func (s *server) findLocation(path string) *location {
 	if l := s.byKey[locationKey{path, true}]; l != nil {
 		return l
 	}
@@ -109,7 +114,7 @@ func (s *server) locate(path string) *location {
 			return l
 		}
 	}
-	if s.regex {
+	if s.usesRegex {
 		return nil
 	}
 	return s.byKey[locationKey{path: "/"}]
@@ -117,12 +122,12 @@ func (s *server) locate(path string) *location {
 
 var signInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=:@?%]*$`)
 
-// readSignIn converts the URL of a sign-in page. A parameter with the request's URI becomes the one to return to, and
-// parameters with other variables are left out.
+// readSignIn converts the URL of a sign-in page. A query parameter that contains the request's URI becomes the return
+// parameter. Parameters with other variables are dropped.
 func readSignIn(address, parameter string) (_ Map, ok bool) {
 	page, query, _ := strings.Cut(address, "?")
 	if _, rest, absolute := strings.Cut(page, "://"); absolute {
-		if host, path, _ := strings.Cut(rest, "/"); isOwnHost(host) {
+		if host, path, _ := strings.Cut(rest, "/"); isHostVariable(host) {
 			page = "/" + path
 		}
 	}
@@ -142,25 +147,27 @@ func readSignIn(address, parameter string) (_ Map, ok bool) {
 	return signIn, signInURL.MatchString(signIn["url"].(string))
 }
 
-// keepAlive keeps idle connections to the server. The first Ingress that asks for it decides for the Service.
-func (c *conversion) keepAlive(ing *ingress, server Map) {
+// addAuthKeepalive sets the timeout for idle connections to the authorization server. The first Ingress that sets
+// auth-keepalive determines the timeout for the whole Service.
+func (c *conversion) addAuthKeepalive(ing *ingress, server Map) {
 	if ing.number("auth-keepalive", 0) == 0 {
 		return
 	}
-	idle := duration(min(3600, max(1, ing.number("auth-keepalive-timeout", 60))))
+	idle := formatDuration(min(3600, max(1, ing.number("auth-keepalive-timeout", 60))))
 	name := server["name"].(string)
 	namespace, _ := cmp.Or[any](server["namespace"], ing.namespace).(string)
 	key := "keepalive/" + namespace + "/" + name
 	switch {
-	case c.shared[key] == "" && server["kind"] == nil:
-		c.shared[key] = idle
+	case c.sharedNames[key] == "" && server["kind"] == nil:
+		c.sharedNames[key] = idle
 		port := convert.Port{Namespace: namespace, Service: name}
-		c.servicePolicies.Of(port, ing.notes, c.name)["connectionIdleTimeout"] = idle
-	case c.shared[key] == "":
-		c.shared[key] = idle
-		c.once(ing.notes, convert.Fleetgate, "TrafficPolicy", namespace, name+"-keepalive",
+		c.servicePolicies.Of(port, ing.notes, c.uniqueName)["connectionIdleTimeout"] = idle
+	case c.sharedNames[key] == "":
+		c.sharedNames[key] = idle
+		c.addOnce(ing.notes, convert.FleetgateAPI, "TrafficPolicy", namespace, name+"-keepalive",
 			Map{"targetRefs": []Map{server}, "connectionIdleTimeout": idle})
-	case c.shared[key] != idle:
-		ing.differs("auth-keepalive-timeout", "it is "+c.shared[key]+", as another Ingress has it for the same server")
+	case c.sharedNames[key] != idle:
+		ing.markDifferent("auth-keepalive-timeout",
+			"it is "+c.sharedNames[key]+", as another Ingress has it for the same server")
 	}
 }

@@ -10,28 +10,28 @@ import (
 
 func (c *conversion) writeGatewayPolicies(g *gateway) {
 	k, target := c.controller, convert.Target("Gateway", g.name, "")
-	defaults := k.defaults()
+	defaults := k.trafficDefaults()
 	defaults["targetRefs"] = []Map{target}
-	c.once(k.notes, convert.Fleetgate, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
-	switch access := k.access(); {
+	c.addOnce(k.notes, convert.FleetgateAPI, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
+	switch access := k.accessSpec(); {
 	case len(k.denials) > 0:
 		c.denyGateway(g, target)
 	case len(access) > 0:
 		access["targetRefs"] = []Map{target}
-		c.once(k.notes, convert.Fleetgate, "AccessPolicy", g.namespace, g.name+"-blocked", access)
+		c.addOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-blocked", access)
 	}
 }
 
-// access returns the checks that all requests to a Gateway must pass.
-func (k *controller) access() Map {
+// accessSpec returns the AccessPolicy fields for the checks that all requests to a Gateway must pass.
+func (k *controller) accessSpec() Map {
 	spec, addresses := Map{}, Map{}
-	blocked, err := ranges(k.text("block-cidrs"))
+	blocked, err := parseRanges(k.text("block-cidrs"))
 	if err != nil {
 		k.deny("block-cidrs", err.Error())
-	} else if len(blocked) > 0 && k.otherAddressHeader() {
-		k.deny("block-cidrs", onlyForwardedFor)
+	} else if len(blocked) > 0 && k.usesOtherAddressHeader() {
+		k.deny("block-cidrs", onlyForwardedForNote)
 	}
-	for field, list := range map[string][]netip.Prefix{"deny": blocked, "allow": k.balancer.allowed} {
+	for field, list := range map[string][]netip.Prefix{"deny": blocked, "allow": k.balancer.sourceRanges} {
 		if len(list) > 0 {
 			addresses[field], spec["addresses"] = list, addresses
 		}
@@ -42,20 +42,21 @@ func (k *controller) access() Map {
 	return spec
 }
 
-// denyGateway replaces the Gateway's AccessPolicy with one that denies all requests, and reports the checks to restore.
+// denyGateway replaces the Gateway's AccessPolicy with a policy that denies all requests, and reports the checks that
+// the user must restore.
 func (c *conversion) denyGateway(g *gateway, target Map) {
 	const replaced = "the Gateway's AccessPolicy denies all addresses. "
 	k := c.controller
-	if k.own("block-cidrs") {
-		k.lose("block-cidrs", replaced+"When you replace its spec, put these ranges into addresses.deny")
+	if k.isSet("block-cidrs") {
+		k.markLost("block-cidrs", replaced+"When you replace its spec, put these ranges into addresses.deny")
 	}
 	for _, b := range k.blocklists {
-		k.lose(b.key, replaced+"Give it rules that deny these values")
+		k.markLost(b.key, replaced+"Give it rules that deny these values")
 	}
-	if len(k.balancer.allowed) > 0 {
+	if len(k.balancer.sourceRanges) > 0 {
 		k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", replaced+"Allow only these in it")
 	}
-	hasChecks := k.own("block-cidrs") || len(k.access()) > 0
-	k.notes.DenyGateway(g.namespace, c.name("AccessPolicy", g.namespace, g.name, "review"), k.whyDenied(), hasChecks,
-		target)
+	hasChecks := k.isSet("block-cidrs") || len(k.accessSpec()) > 0
+	k.notes.DenyGateway(g.namespace, c.uniqueName("AccessPolicy", g.namespace, g.name, "review"),
+		k.whyDenied(), hasChecks, target)
 }

@@ -8,42 +8,44 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// gateway is a Gateway of the output.
+// gateway is a Gateway in the output.
 type gateway struct {
-	profile
+	tlsProfile
 	namespace, name string
 	listeners       map[string]*listener // listeners on port 443, by hostname
 	ingresses       []*ingress           // may contain duplicates
-	offloaded       bool                 // the load balancer ends TLS, so port 443 has HTTP
+	tlsOffloaded    bool                 // the load balancer terminates TLS, so port 443 receives plain HTTP
 	redirectsHTTP   bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
 	streams         []*stream
 	annotations     map[string]string
-	mixedTargets    bool // the Ingresses have different targets for external-dns
+	mixedDNSTargets bool // the Ingresses have different targets for external-dns
 }
 
-// listener is a listener on port 443, or that of one host on port 80.
+// listener is a listener on port 443, or a listener for a single host on port 80.
 type listener struct {
-	hostname   string
-	owner      *ingress // whose ListenerSet has it; nil for the Gateway's own, with the default certificate
-	gateway    *gateway
-	plain      bool   // it is on port 80
-	secret     string // "" for passthrough, and on port 80
-	set        string // name of the ListenerSet
-	namespaces map[string]bool
+	hostname string
+	// owner is the Ingress whose ListenerSet contains the listener. It is nil for the Gateway's own listener, which
+	// uses the default certificate.
+	owner       *ingress
+	gateway     *gateway
+	isHTTP      bool   // the listener is on port 80
+	secret      string // name of the certificate's Secret; "" for passthrough and on port 80
+	listenerSet string // name of the ListenerSet
+	namespaces  map[string]bool
 }
 
-// assignGateways gives each server a Gateway, and a listener for HTTPS.
-func (c *conversion) assignGateways(cl *class) {
-	byProfile, owners := map[profile]*gateway{}, map[profile][]*ingress{}
-	profiles := make([]profile, len(cl.hosts))
-	for i, s := range cl.hosts {
-		p, from := s.readProfile()
+// assignGateways assigns a Gateway and an HTTPS listener to each server.
+func (c *conversion) assignGateways(cl *ingressClass) {
+	byProfile, owners := map[tlsProfile]*gateway{}, map[tlsProfile][]*ingress{}
+	profiles := make([]tlsProfile, len(cl.serverList))
+	for i, s := range cl.serverList {
+		p, from := s.readTLSProfile()
 		profiles[i] = p
 		if from != nil {
 			owners[p] = append(owners[p], from)
 		}
 	}
-	for i, s := range cl.hosts {
+	for i, s := range cl.serverList {
 		p := profiles[i]
 		if byProfile[p] == nil {
 			byProfile[p] = c.newGateway(cl, p, owners[p])
@@ -53,13 +55,13 @@ func (c *conversion) assignGateways(cl *class) {
 		c.readPassthrough(s)
 	}
 	for _, ing := range cl.ingresses {
-		ing.claimListed()
+		ing.addListedTLSHosts()
 	}
-	for _, s := range cl.hosts {
-		c.claimUnlisted(s)
+	for _, s := range cl.serverList {
+		c.addUnlistedTLSHost(s)
 	}
-	for _, s := range cl.hosts {
-		s.attach()
+	for _, s := range cl.serverList {
+		s.attachToListener()
 	}
 	c.assignDNSTargets(cl)
 	for _, ing := range cl.ingresses {
@@ -67,23 +69,24 @@ func (c *conversion) assignGateways(cl *class) {
 	}
 }
 
-// newGateway adds the Gateway of a profile that some Ingresses ask for. If they are of several namespaces, it stands
-// beside the main Gateway, so that removing one application does not take the others down.
-func (c *conversion) newGateway(cl *class, p profile, owners []*ingress) *gateway {
-	g := &gateway{profile: p, namespace: c.Gateway.Namespace, listeners: map[string]*listener{},
-		offloaded: c.controller.balancer.offloaded, redirectsHTTP: c.controller.balancer.redirectsHTTP()}
+// newGateway adds the Gateway for a TLS profile. owners are the Ingresses that ask for the profile. If they span
+// several namespaces, the Gateway goes into the main Gateway's namespace, so that removing one application does not
+// take the other applications down.
+func (c *conversion) newGateway(cl *ingressClass, p tlsProfile, owners []*ingress) *gateway {
+	g := &gateway{tlsProfile: p, namespace: c.Gateway.Namespace, listeners: map[string]*listener{},
+		tlsOffloaded: c.controller.balancer.tlsOffloaded, redirectsHTTP: c.controller.balancer.redirectsHTTP()}
 	parts := []string{c.Gateway.Name}
 	switch {
 	case slices.ContainsFunc(owners, func(ing *ingress) bool { return ing.namespace != owners[0].namespace }):
-		_, secret := qualified(cmp.Or(p.authority, p.backendCertificate, "ciphers"), "")
+		_, secret := splitRef(cmp.Or(p.caSecret, p.backendCertificate, "ciphers"), "")
 		parts = append(parts, secret)
 	case len(owners) > 0:
 		g.namespace, parts = owners[0].namespace, []string{owners[0].name}
 	case len(c.classes) > 1:
 		parts = append(parts, cl.name)
 	}
-	g.name = c.name("Gateway", g.namespace, parts...)
-	if c.controller.certificate != "" && !g.offloaded {
+	g.name = c.uniqueName("Gateway", g.namespace, parts...)
+	if c.controller.defaultCertificate != "" && !g.tlsOffloaded {
 		g.listeners[""] = &listener{gateway: g}
 	}
 	c.gateways = append(c.gateways, g)
@@ -91,30 +94,30 @@ func (c *conversion) newGateway(cl *class, p profile, owners []*ingress) *gatewa
 }
 
 func (c *conversion) readPassthrough(s *server) {
-	ing := s.first("ssl-passthrough")
+	ing := s.oldestWith("ssl-passthrough")
 	switch root := s.byKey[locationKey{path: "/"}]; {
-	case ing == nil || s.onlyRedirects || !ing.flag("ssl-passthrough", false):
-	case s.gateway.offloaded:
-		ing.ignore("ssl-passthrough", "the load balancer ends TLS")
-	case c.controller.found() && !c.controller.enabled("enable-ssl-passthrough"):
-		ing.ignore("ssl-passthrough", "the controller runs without --enable-ssl-passthrough")
+	case ing == nil || s.onlyRedirects || !ing.boolean("ssl-passthrough", false):
+	case s.gateway.tlsOffloaded:
+		ing.markNoEffect("ssl-passthrough", "the load balancer ends TLS")
+	case c.controller.exists() && !c.controller.flagEnabled("enable-ssl-passthrough"):
+		ing.markNoEffect("ssl-passthrough", "the controller runs without --enable-ssl-passthrough")
 	case root == nil || root.backend == nil || s.host == "":
-		ing.ignore("ssl-passthrough", "ingress-nginx passes through only a host that has the path /")
+		ing.markNoEffect("ssl-passthrough", "ingress-nginx passes through only a host that has the path /")
 	default:
 		s.passthrough = root.ingress
-		s.gateway.claim(s.host, root.ingress, "")
-		if !c.controller.found() {
-			ing.differs("ssl-passthrough", "it is assumed that ingress-nginx runs with --enable-ssl-passthrough, "+
-				"which is off by default. Add its Deployment to the input")
+		s.gateway.addListener(s.host, root.ingress, "")
+		if !c.controller.exists() {
+			ing.markDifferent("ssl-passthrough", "it is assumed that ingress-nginx runs with "+
+				"--enable-ssl-passthrough, which is off by default. Add its Deployment to the input")
 		}
 	}
 }
 
-// claim adds a listener, unless an older Ingress has one for the hostname.
-func (g *gateway) claim(hostname string, ing *ingress, secret string) {
+// addListener adds a listener on port 443, unless an older Ingress already has a listener for the hostname.
+func (g *gateway) addListener(hostname string, ing *ingress, secret string) {
 	first := g.listeners[hostname]
 	switch {
-	case g.offloaded:
+	case g.tlsOffloaded:
 	case first == nil:
 		l := &listener{hostname: hostname, owner: ing, gateway: g, secret: secret,
 			namespaces: map[string]bool{ing.namespace: true}}
@@ -124,9 +127,9 @@ func (g *gateway) claim(hostname string, ing *ingress, secret string) {
 	}
 }
 
-// claimListed adds a listener for each host in spec.tls. One without a rule gets it too: cert-manager takes the names
-// of a certificate from the listeners.
-func (ing *ingress) claimListed() {
+// addListedTLSHosts adds a listener for each host in spec.tls. Even a host without a rule gets a listener, because
+// cert-manager takes the names of a certificate from the listeners.
+func (ing *ingress) addListedTLSHosts() {
 	var gateways []*gateway
 	for _, s := range ing.servers {
 		gateways = append(gateways, s.gateway)
@@ -141,56 +144,58 @@ func (ing *ingress) claimListed() {
 			}
 			for _, g := range on {
 				if entry.SecretName != "" && validHost(host) {
-					g.claim(host, ing, entry.SecretName)
+					g.addListener(host, ing, entry.SecretName)
 				}
 			}
 		}
 	}
 }
 
-// claimUnlisted finds a certificate for a host that needs one, and that no entry of spec.tls with a Secret covers.
-// ingress-nginx looks for it in the Ingress's other certificates, and then takes its default one.
-func (c *conversion) claimUnlisted(s *server) {
+// addUnlistedTLSHost finds a certificate for a host that needs TLS, but that no spec.tls entry with a Secret covers.
+// ingress-nginx first tries the other certificates of the Ingress, and then its default certificate.
+func (c *conversion) addUnlistedTLSHost(s *server) {
 	i := slices.IndexFunc(s.ingresses, func(ing *ingress) bool { return len(ing.spec.TLS) > 0 })
-	s.secured = i >= 0 && s.host != ""
-	if !s.secured {
+	s.coveredByTLS = i >= 0 && s.host != ""
+	if !s.coveredByTLS {
 		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			return ing.flag("force-ssl-redirect", false) && !c.controller.behindProxy() || s.clients.secret != ""
+			return ing.boolean("force-ssl-redirect", false) && !c.controller.isBehindProxy() || s.clientTLS.secret != ""
 		})
 	}
-	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.offloaded || l != nil && l.owner != nil {
+	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.tlsOffloaded || l != nil && l.owner != nil {
 		return
 	}
 	ing := s.ingresses[i]
 	switch secret := ing.certificateFor(s.host); {
-	case secret != "" && s.secured:
-		s.gateway.claim(s.host, ing, secret)
+	case secret != "" && s.coveredByTLS:
+		s.gateway.addListener(s.host, ing, secret)
 		ing.notes.Different("spec.tls", "it does not list "+s.host+", which gets the certificate "+secret)
-	case c.controller.certificate != "":
-	case s.main != s:
-		s.secured = false
+	case c.controller.defaultCertificate != "":
+	case s.primary != s:
+		s.coveredByTLS = false
 	default:
 		s.gateway.listeners[""] = &listener{gateway: s.gateway}
-		ing.lose("spec.tls", "a host has the default certificate of ingress-nginx. Name it with --default-certificate")
+		ing.markLost("spec.tls", "a host has the default certificate of ingress-nginx. Name it with "+
+			"--default-certificate")
 	}
 }
 
-// certificateFor returns the Secret that may have a certificate for a host that is not listed with one, or "".
+// certificateFor returns the name of a Secret that may hold a certificate for a host that spec.tls does not list, or
+// "".
 func (ing *ingress) certificateFor(host string) (secret string) {
 	for _, entry := range ing.spec.TLS {
 		if slices.Contains(entry.Hosts, host) {
 			return ""
 		}
-		if len(entry.Hosts) == 0 || !ing.managed() {
+		if len(entry.Hosts) == 0 || !ing.usesCertManager() {
 			secret = cmp.Or(secret, entry.SecretName)
 		}
 	}
 	return secret
 }
 
-// listenerFor returns the listener that a handshake for a host reaches, or nil.
+// listenerFor returns the listener that handles a TLS handshake for a host, or nil.
 func (g *gateway) listenerFor(host string) *listener {
-	for _, hostname := range covering(host) {
+	for _, hostname := range coveringHostnames(host) {
 		if l := g.listeners[hostname]; l != nil {
 			return l
 		}
@@ -198,7 +203,7 @@ func (g *gateway) listenerFor(host string) *listener {
 	return nil
 }
 
-func (s *server) attach() {
+func (s *server) attachToListener() {
 	l := s.gateway.listenerFor(s.host)
 	if l == nil || l.owner != nil && l.secret == "" && s.passthrough == nil {
 		return
@@ -211,44 +216,44 @@ func (s *server) attach() {
 	}
 }
 
-// reference names an object, with its namespace if that is not the one of the Ingress.
-func reference(namespace, name string, from *ingress) Map {
+// objectRef returns a reference to an object. It omits the namespace if the object is in the namespace of the Ingress.
+func objectRef(namespace, name string, from *ingress) Map {
 	if namespace == from.namespace {
 		return Map{"name": name}
 	}
 	return Map{"name": name, "namespace": namespace}
 }
 
-func (g *gateway) parent(section string, from *ingress) Map {
-	ref := reference(g.namespace, g.name, from)
+func (g *gateway) parentRef(section string, from *ingress) Map {
+	ref := objectRef(g.namespace, g.name, from)
 	ref["sectionName"] = section
 	return ref
 }
 
-// plainParents returns the listeners without TLS.
-func (g *gateway) plainParents(from *ingress) []Map {
+// httpParentRefs returns parentRefs for the Gateway's plaintext listeners that serve Ingresses.
+func (g *gateway) httpParentRefs(from *ingress) []Map {
 	switch {
 	case g.redirectsHTTP:
-		return []Map{g.parent("offloaded", from)}
-	case g.offloaded:
-		return []Map{g.parent("http", from), g.parent("offloaded", from)}
+		return []Map{g.parentRef("offloaded", from)}
+	case g.tlsOffloaded:
+		return []Map{g.parentRef("http", from), g.parentRef("offloaded", from)}
 	}
-	return []Map{g.parent("http", from)}
+	return []Map{g.parentRef("http", from)}
 }
 
-func (l *listener) parent(from *ingress) Map {
+func (l *listener) parentRef(from *ingress) Map {
 	if l.owner == nil {
-		return l.gateway.parent("https", from)
+		return l.gateway.parentRef("https", from)
 	}
-	ref := reference(l.owner.namespace, l.set, from)
+	ref := objectRef(l.owner.namespace, l.listenerSet, from)
 	ref["kind"] = "ListenerSet"
 	return ref
 }
 
-// ownListeners counts the listeners for HTTP and HTTPS that writeGateway puts into the Gateway itself.
-func (g *gateway) ownListeners() int {
+// countOwnListeners returns the number of HTTP and HTTPS listeners that writeGateway puts into the Gateway itself.
+func (g *gateway) countOwnListeners() int {
 	count := 1
-	if g.offloaded {
+	if g.tlsOffloaded {
 		count++
 	}
 	if g.listeners[""] != nil {
@@ -266,30 +271,32 @@ func (c *conversion) writeGateways() {
 func (c *conversion) writeGateway(g *gateway) {
 	notes, fromAll := c.controller.notes, Map{"namespaces": Map{"from": "All"}}
 	secret := func(ref string) Map {
-		namespace, name := qualified(ref, g.namespace)
-		c.grant(notes, "Gateway", g.namespace, "Secret", namespace, name)
+		namespace, name := splitRef(ref, g.namespace)
+		c.addGrant(notes, "Gateway", g.namespace, "Secret", namespace, name)
 		if namespace == g.namespace {
 			return Map{"group": "", "kind": "Secret", "name": name}
 		}
 		return Map{"group": "", "kind": "Secret", "name": name, "namespace": namespace}
 	}
 	listeners := []Map{{"name": "http", "protocol": "HTTP", "port": 80, "allowedRoutes": fromAll}}
-	if g.offloaded {
+	if g.tlsOffloaded {
 		listeners = append(listeners, Map{"name": "offloaded", "protocol": "HTTP", "port": 443,
 			"allowedRoutes": fromAll})
 	}
 	if g.listeners[""] != nil {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
-			"tls": Map{"certificateRefs": []Map{secret(cmp.Or(c.controller.certificate, "default-certificate"))}}})
+			"tls": Map{"certificateRefs": []Map{
+				secret(cmp.Or(c.controller.defaultCertificate, "default-certificate"))}}})
 	}
 	listeners = append(listeners, g.streamListeners()...)
 	spec := Map{"gatewayClassName": c.controller.balancer.class, "listeners": listeners, "allowedListeners": fromAll}
-	if tls := g.tls(secret); len(tls) > 0 {
+	if tls := g.tlsSpec(secret); len(tls) > 0 {
 		spec["tls"] = tls
 	}
 	spec["infrastructure"] = Map{"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet",
 		"name": g.name}}
-	notes.Add(convert.New(convert.Fleetgate, "EnvoyFleet", g.namespace, g.name, g.fleet(c.controller.fleet())))
+	notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", g.namespace, g.name,
+		g.completeFleetSpec(c.controller.fleetSpec())))
 	u := convert.New(convert.GatewayAPI, "Gateway", g.namespace, g.name, spec)
 	u.SetAnnotations(g.annotations)
 	notes.Add(u)
@@ -299,11 +306,11 @@ func (c *conversion) writeGateway(g *gateway) {
 	c.writeStreams(g)
 }
 
-func (g *gateway) tls(secret func(ref string) Map) Map {
+func (g *gateway) tlsSpec(secret func(ref string) Map) Map {
 	tls := Map{}
-	if g.authority != "" {
-		validation := Map{"caCertificateRefs": []Map{secret(g.authority)}}
-		if g.optional {
+	if g.caSecret != "" {
+		validation := Map{"caCertificateRefs": []Map{secret(g.caSecret)}}
+		if g.clientCertOptional {
 			validation["mode"] = "AllowInsecureFallback"
 		}
 		tls["frontend"] = Map{"default": Map{"validation": validation}}
@@ -314,14 +321,14 @@ func (g *gateway) tls(secret func(ref string) Map) Map {
 	return tls
 }
 
-// fleet adds the profile to the spec of an EnvoyFleet.
-func (g *gateway) fleet(spec Map) Map {
+// completeFleetSpec adds the Gateway's TLS settings to the spec of an EnvoyFleet, and returns the spec.
+func (g *gateway) completeFleetSpec(spec Map) Map {
 	if slices.ContainsFunc(g.ingresses, (*ingress).needsUnverifiedTLS) {
 		spec["unverifiedBackendTLS"] = "Allow"
 	}
-	if g.authority != "" {
+	if g.caSecret != "" {
 		details := []string{"Subject"}
-		if g.passesCertificate {
+		if g.forwardsClientCert {
 			details = append(details, "Cert")
 		}
 		spec["forwardClientCertificate"] = Map{"details": details}

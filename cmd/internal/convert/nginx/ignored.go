@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// inspected matches the hosts, paths and names of Secrets for which ingress-nginx drops an Ingress.
-var inspected = regexp.MustCompile(
+// deepInspectPattern matches the hosts, paths and Secret names that make ingress-nginx's deep inspection drop an
+// Ingress.
+var deepInspectPattern = regexp.MustCompile(
 	`(?s)(alias|root).*;|/etc/(passwd|shadow|group|nginx|ingress-controller)|/var/run/secrets|_by_lua`)
 
 // snippetKeys are the annotations that ingress-nginx rates as a critical risk.
@@ -16,13 +17,13 @@ var snippetKeys = []string{"auth-snippet", "configuration-snippet", "modsecurity
 	"stream-snippet"}
 
 // withoutIgnored removes the Ingresses and snippets that ingress-nginx ignores, so that they stay unreachable. If the
-// input does not show whether one is ignored, it is kept, because it may restrict access.
+// input does not show whether an Ingress or a snippet is ignored, it is kept, because it may restrict access.
 func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	k := c.controller
 	level := k.text("annotations-risk-level")
 	if strings.EqualFold(level, "Low") || strings.EqualFold(level, "Medium") {
-		k.differs("annotations-risk-level", "ingress-nginx ignores Ingresses with riskier annotations. Of those, only "+
-			"the ones with snippets are left out")
+		k.markDifferent("annotations-risk-level", "ingress-nginx ignores Ingresses with riskier annotations. Of "+
+			"those, only the ones with snippets are left out")
 	}
 	return slices.DeleteFunc(all, func(ing *ingress) bool {
 		why := c.whyIgnored(ing)
@@ -35,31 +36,31 @@ func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	})
 }
 
-// whyIgnored says why ingress-nginx does not serve an Ingress of its class, or returns "".
+// whyIgnored returns the reason why ingress-nginx does not serve an Ingress of its own class, or "".
 func (c *conversion) whyIgnored(ing *ingress) string {
 	k := c.controller
 	switch level := k.text("annotations-risk-level"); {
-	case ing.object.Doubt != "" || len(k.denials) > 0:
-	case k.enabled("disable-catch-all") && ing.spec.DefaultBackend != nil:
+	case ing.object.Uncertainty != "" || len(k.denials) > 0:
+	case k.flagEnabled("disable-catch-all") && ing.spec.DefaultBackend != nil:
 		return "it has a defaultBackend, and the controller has --disable-catch-all"
-	case k.atLeast(1, 2) && k.args["deep-inspect"] != "false" &&
-		slices.ContainsFunc(ing.texts(), inspected.MatchString):
+	case k.versionAtLeast(1, 2) && k.args["deep-inspect"] != "false" &&
+		slices.ContainsFunc(ing.inspectedValues(), deepInspectPattern.MatchString):
 		return "a path or a name of it looks like an attack on nginx"
-	case ing.hasWord(strings.Split(k.text("annotation-value-word-blocklist"), ",")):
+	case ing.hasBlockedWord(strings.Split(k.text("annotation-value-word-blocklist"), ",")):
 		return "an annotation has a word of annotation-value-word-blocklist"
-	case slices.ContainsFunc(snippetKeys, ing.has) && !strings.EqualFold(level, "Critical") &&
-		(level != "" || k.configured && k.atLeast(1, 12)):
+	case slices.ContainsFunc(snippetKeys, ing.hasKey) && !strings.EqualFold(level, "Critical") &&
+		(level != "" || k.hasConfigMap && k.versionAtLeast(1, 12)):
 		return "it has a snippet, and annotations-risk-level is not Critical"
-	case !ing.named && k.atLeast(1, 0) && !k.enabled("watch-ingress-without-class"):
-		return c.whyClassless(ing)
+	case !ing.namesClass && k.versionAtLeast(1, 0) && !k.flagEnabled("watch-ingress-without-class"):
+		return c.whyClasslessIgnored(ing)
 	}
 	return ""
 }
 
-// whyClassless says why ingress-nginx ignores an Ingress that names no class, or returns "" if it may serve it. An API
-// server adds the default class when an Ingress is created, so one in a file may still get it, but one in a cluster
-// cannot.
-func (c *conversion) whyClassless(ing *ingress) string {
+// whyClasslessIgnored returns the reason why ingress-nginx ignores an Ingress without a class, or "" if it may serve
+// the Ingress. The API server adds the default class when an Ingress is created. An Ingress from a file may therefore
+// still get that class, but an Ingress from a cluster cannot.
+func (c *conversion) whyClasslessIgnored(ing *ingress) string {
 	_, hasDefault := c.defaultClass()
 	switch inFile := ing.object.Source != ""; {
 	case inFile && hasDefault:
@@ -75,24 +76,24 @@ func (c *conversion) whyClassless(ing *ingress) string {
 // dropSnippets removes the snippets that the ConfigMap does not allow. Versions before v1.9 allow them by default.
 func (k *controller) dropSnippets(ing *ingress) {
 	const key = "allow-snippet-annotations"
-	if k.flag(key, false) {
+	if k.boolean(key, false) {
 		return
 	}
 	for _, name := range snippetKeys {
 		switch {
-		case !ing.own(name):
-		case len(k.denials) == 0 && (k.own(key) || k.configured && k.atLeast(1, 9)):
+		case !ing.isSet(name):
+		case len(k.denials) == 0 && (k.isSet(key) || k.hasConfigMap && k.versionAtLeast(1, 9)):
 			ing.notes.Warn(name, "it is left out, because ingress-nginx ignores it without "+key)
 			delete(ing.values, name)
-		case annotationsByName[name].converted():
+		case annotationsByName[name].isConverted():
 			ing.notes.Different(name, "it is assumed that ingress-nginx obeys snippets, which it does not by default "+
 				"from v1.9 on. Add its Deployment and its ConfigMap to the input")
 		}
 	}
 }
 
-// texts returns the hosts, the paths and the names of the Secrets.
-func (ing *ingress) texts() (all []string) {
+// inspectedValues returns the hosts, paths and Secret names of the Ingress.
+func (ing *ingress) inspectedValues() (all []string) {
 	for _, rule := range ing.spec.Rules {
 		all = append(all, rule.Host)
 		if rule.HTTP != nil {
@@ -107,8 +108,8 @@ func (ing *ingress) texts() (all []string) {
 	return all
 }
 
-// hasWord reports whether an annotation of ingress-nginx contains one of some words.
-func (ing *ingress) hasWord(words []string) bool {
+// hasBlockedWord reports whether the value of any ingress-nginx annotation contains one of the words.
+func (ing *ingress) hasBlockedWord(words []string) bool {
 	for value := range maps.Values(ing.values) {
 		if slices.ContainsFunc(words, func(word string) bool { return word != "" && strings.Contains(value, word) }) {
 			return true

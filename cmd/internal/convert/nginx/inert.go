@@ -11,9 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// inertDirectives cannot keep a request out, whatever their arguments are. A snippet does not deny for them, even where
-// their effect is lost.
-var inertDirectives = index([]entry{
+// inertDirectives lists the directives that cannot restrict access, whatever their arguments are. They never make a
+// snippet fail closed, even if their effect is lost.
+var inertDirectives = indexByName([]tableEntry{
 	{"worker_priority worker_rlimit_core working_directory timer_resolution thread_pool pcre_jit env error_log aio " +
 		"sendfile_max_chunk output_buffers client_body_buffer_size client_header_buffer_size " +
 		"subrequest_output_buffer_size large_client_header_buffers proxy_buffer_size proxy_buffers " +
@@ -24,8 +24,8 @@ var inertDirectives = index([]entry{
 		"reset_timedout_connection proxy_socket_keepalive grpc_socket_keepalive chunked_transfer_encoding gzip_types " +
 		"gzip_comp_level gzip_min_length gzip_proxied gzip_vary gzip_buffers gzip_disable gzip_http_version " +
 		"brotli_types brotli_comp_level brotli_min_length",
-		needless, "", "tunes nginx, and Envoy keeps its own defaults"},
-	{"log_format proxy_cache_path limit_req_zone limit_conn_zone lua_shared_dict", needless, "",
+		noEffect, "", "tunes nginx, and Envoy keeps its own defaults"},
+	{"log_format proxy_cache_path limit_req_zone limit_conn_zone lua_shared_dict", noEffect, "",
 		"only declares what another directive may use"},
 	{"access_log", lost, "", "Envoy has a log of its own. Set accessLog in the EnvoyFleet"},
 	{"gzip brotli", lost, "", "set compression in a TrafficPolicy"},
@@ -33,57 +33,60 @@ var inertDirectives = index([]entry{
 		"proxy_cache_revalidate proxy_cache_background_update proxy_cache_min_uses proxy_cache_bypass proxy_no_cache",
 		lost, "off", "Fleetgate caches nothing. Make sure that the backend can take all requests"},
 	{"sub_filter sub_filter_once sub_filter_types sub_filter_last_modified expires charset proxy_redirect " +
-		"proxy_cookie_path proxy_cookie_domain proxy_cookie_flags", lost, "off", byHand},
+		"proxy_cookie_path proxy_cookie_domain proxy_cookie_flags", lost, "off", setInBackendNote},
 	{"proxy_ssl_server_name proxy_ssl_name", lost, "off", "name the backend in its BackendTLSPolicy, or in " +
 		"unverifiedTLS of its TrafficPolicy"},
 	{"underscores_in_headers", lost, "off", "set headers.withUnderscoresAction in the EnvoyFleet"},
 	{"grpc_read_timeout grpc_send_timeout", lost, "", "set streamIdleTimeout in a TrafficPolicy"},
 })
 
-// dropsUnderscores reports whether a directive drops headers that the Gateway passes on.
+// dropsUnderscores reports whether a directive drops headers with underscores, although the Gateway passes them on.
 func (s *snippet) dropsUnderscores(d directive) bool {
 	return strings.EqualFold(d.String(), "underscores_in_headers off") &&
-		s.from.configMap().flag("enable-underscores-in-headers", false)
+		s.source.configMap().boolean("enable-underscores-in-headers", false)
 }
 
-// readInert reports whether a directive cannot restrict access, and then records what becomes of it.
-func (s *snippet) readInert(d directive, at level) bool {
+// readInertDirective reports whether a directive is unable to restrict access. If so, it records the directive's
+// verdict.
+func (s *snippet) readInertDirective(d directive, at nginxContext) bool {
 	e, inert := inertDirectives[d.name]
 	switch {
-	case definesUnread(d):
-		s.note(convert.NoEffect, d.name+" only defines a variable, and what uses one is not converted")
+	case definesPrivateVariable(d):
+		s.addFinding(convert.NoEffect, d.name+" only defines a variable, and what uses one is not converted")
 	case d.block != nil || len(d.args) == 0:
 		return false
-	case d.name == "load_module" && at == inMain && ownModule.MatchString(d.args[0]):
-		s.note(convert.NoEffect, "load_module only provides other directives")
-	case d.name == "access_log" && at == inOwnLocation && d.args[0] == "off":
-		s.note(convert.Different, "the requests of its locations are logged")
+	case d.name == "load_module" && at == inMain && bundledModule.MatchString(d.args[0]):
+		s.addFinding(convert.NoEffect, "load_module only provides other directives")
+	case d.name == "access_log" && at == inSnippetLocation && d.args[0] == "off":
+		s.addFinding(convert.Different, "the requests of its locations are logged")
 	case slices.Contains(locationSettings, d.name):
 		return s.readLocationSetting(d, at)
 	case !inert:
 		return false
-	case e.fate == needless:
-		s.note(convert.NoEffect, d.name+" "+e.note)
-	case d.args[0] != e.harmless:
-		s.note(convert.NotConverted, d.name+" is left out: "+e.note)
+	case e.support == noEffect:
+		s.addFinding(convert.NoEffect, d.name+" "+e.note)
+	case d.args[0] != e.harmlessValue:
+		s.addFinding(convert.NotConverted, d.name+" is left out: "+e.note)
 	}
 	return true
 }
 
 var (
-	// ownModule matches the modules of ingress-nginx's image, which do nothing without their directives.
-	ownModule = regexp.MustCompile(`^(/etc/nginx/)?modules/(otel_ngx|ngx_(http|stream)_(geoip2|brotli_filter|` +
+	// bundledModule matches the modules in the ingress-nginx image. They do nothing unless their directives are used.
+	bundledModule = regexp.MustCompile(`^(/etc/nginx/)?modules/(otel_ngx|ngx_(http|stream)_(geoip2|brotli_filter|` +
 		`brotli_static|modsecurity|auth_digest))_module\.so$`)
-	// readVariable matches the variables that a snippet can change, and that nginx, its template or its Lua code reads.
-	readVariable = regexp.MustCompile(`(?i)^\$((http|arg|cookie|sent|upstream|ssl|proxy|pass|request|remote|server|` +
-		`allowlist|whitelist|geoip2|force|service|forwarded|modsecurity)_.*|args|limit_rate|block_(ua|ref)|req_id|` +
-		`auth_(cookie|path|response_headers|keepalive_share_vars)|(tmp_)?cache_key|target|cors|namespace|` +
-		`ingress_name|location_path|best_http_host|full_x_forwarded_for|escaped_request_uri|literal_dollar|` +
-		`loggable|redirect_to|preserve_trailing_slash|use_port_in_redirects)$`)
+	// variableUsedByNginx matches the variables that a snippet can change, and that nginx or the template or Lua code
+	// of ingress-nginx reads.
+	variableUsedByNginx = regexp.MustCompile(`(?i)^\$((http|arg|cookie|sent|upstream|ssl|proxy|pass|request|` +
+		`remote|server|allowlist|whitelist|geoip2|force|service|forwarded|modsecurity)_.*|args|limit_rate|` +
+		`block_(ua|ref)|req_id|auth_(cookie|path|response_headers|keepalive_share_vars)|(tmp_)?cache_key|` +
+		`target|cors|namespace|ingress_name|location_path|best_http_host|full_x_forwarded_for|escaped_request_uri|` +
+		`literal_dollar|loggable|redirect_to|preserve_trailing_slash|use_port_in_redirects)$`)
 )
 
-// definesUnread reports whether a directive defines a variable that only other snippets and annotations can read.
-func definesUnread(d directive) bool {
+// definesPrivateVariable reports whether a directive defines a variable that only other snippets and annotations can
+// read.
+func definesPrivateVariable(d directive) bool {
 	var variable string
 	switch n := len(d.args); {
 	case d.block == nil && (d.name == "set" || d.name == "auth_request_set") && n == 2:
@@ -91,10 +94,10 @@ func definesUnread(d directive) bool {
 	case d.block != nil && slices.Contains([]string{"map", "geo", "split_clients"}, d.name) && n > 0:
 		variable = d.args[n-1]
 	}
-	return strings.HasPrefix(variable, "$") && !readVariable.MatchString(variable)
+	return strings.HasPrefix(variable, "$") && !variableUsedByNginx.MatchString(variable)
 }
 
-// locationSettings are the directives that ingress-nginx writes into each location, from the annotations.
+// locationSettings lists the directives that ingress-nginx generates from annotations and writes into each location.
 var locationSettings = []string{"proxy_read_timeout", "proxy_send_timeout", "proxy_connect_timeout",
 	"client_max_body_size"}
 
@@ -103,10 +106,11 @@ var (
 	secondsInUnit = map[string]int{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 )
 
-// readLocationSetting converts one of locationSettings to the value of its annotation.
-func (s *snippet) readLocationSetting(d directive, at level) bool {
+// readLocationSetting converts a directive in locationSettings to the equivalent annotation. It reports whether it
+// could handle the directive.
+func (s *snippet) readLocationSetting(d directive, at nginxContext) bool {
 	if at != inLocation {
-		s.note(convert.NoEffect, "nginx ignores "+d.name+" here, since each location has its own")
+		s.addFinding(convert.NoEffect, "nginx ignores "+d.name+" here, since each location has its own")
 		return true
 	}
 	annotation, value := strings.ReplaceAll(d.name, "_", "-"), strings.Join(d.args, " ")
@@ -120,7 +124,7 @@ func (s *snippet) readLocationSetting(d directive, at level) bool {
 		return false
 	}
 	s.annotations = append(s.annotations, [2]string{annotation, value})
-	s.note(convert.Different, d.name+" is converted like the annotation "+annotation+". With its own template, "+
+	s.addFinding(convert.Different, d.name+" is converted like the annotation "+annotation+". With its own template, "+
 		"ingress-nginx refuses it as a duplicate")
 	return true
 }
@@ -134,10 +138,10 @@ func (ing *ingress) snippetPolicy() Map {
 	if all == nil {
 		return nil
 	}
-	// The verdicts are those on the snippets, so these notes belong to no report.
-	values := newSettings(new(convert.Result).AboutText(""))
-	for _, key := range []string{"proxy-read-timeout", "proxy-send-timeout"} { // They become one field.
-		if ing.own(key) {
+	// The snippets already have their verdicts, so these notes go to a result that is discarded.
+	values := newSettings(new(convert.Result).NotesForSubject(""))
+	for _, key := range []string{"proxy-read-timeout", "proxy-send-timeout"} { // Both keys become streamIdleTimeout.
+		if ing.isSet(key) {
 			values.values[key] = ing.values[key]
 		}
 	}

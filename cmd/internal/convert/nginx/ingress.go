@@ -15,67 +15,68 @@ import (
 
 const (
 	annotationPrefix = "nginx.ingress.kubernetes.io/"
-	earlierPrefix    = "ingress.kubernetes.io/"
+	legacyPrefix     = "ingress.kubernetes.io/"
 	classAnnotation  = "kubernetes.io/ingress.class"
 	defaultClass     = "nginx"
 )
 
-// ingress is an Ingress, and what its annotations ask for.
+// ingress holds an Ingress and the configuration that its annotations ask for.
 type ingress struct {
 	*settings
-	object          convert.Object
-	namespace, name string
-	created         time.Time // zero in most files
-	spec            networkingv1.IngressSpec
-	others          map[string]string // annotations without the prefix of ingress-nginx
-	className       string
-	named           bool // the Ingress names its class
-	proven          bool // an IngressClass or the flags of ingress-nginx say that it serves it
+	object           convert.Object
+	namespace, name  string
+	created          time.Time // zero in most files
+	spec             networkingv1.IngressSpec
+	otherAnnotations map[string]string // annotations without the prefix of ingress-nginx
+	className        string
+	namesClass       bool // the Ingress names its class
+	classConfirmed   bool // an IngressClass or the controller's flags show that ingress-nginx serves the class
 
 	controller     *controller
-	snippets       []snippet // its own for locations, and that of the ConfigMap
+	snippets       []snippet // its configuration-snippet, and the ConfigMap's location-snippet
 	serverSnippet  snippet
-	class          *class
+	class          *ingressClass
 	servers        []*server   // servers of its hosts and their aliases
 	listeners      []*listener // listeners for its certificates
-	plainListeners []*listener // listeners on port 80, for its target of external-dns
+	httpListeners  []*listener // listeners on port 80 that carry its external-dns target
 	access         access
 	grpc           bool
 	traffic        traffic
-	denyName       string // name of the AccessPolicy that denies its paths
+	denyPolicyName string // name of the AccessPolicy that denies its paths
 }
 
 // readIngresses returns the Ingresses to convert, sorted by namespace and name.
 func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 	var all []*ingress
-	annotated := map[string]bool{} // classes
+	annotated := map[string]bool{} // the classes that have an Ingress with ingress-nginx annotations
 	fallback, _ := c.defaultClass()
 	for _, o := range slices.Concat(c.in.All(ingressGroup, "Ingress"), c.in.All("extensions", "Ingress")) {
 		ing, err := parseIngress(o, w.annotationPrefix())
-		if err != nil { // its paths are unknown, so they cannot be denied
+		if err != nil { // the paths of the Ingress are unknown, so they cannot fail closed
 			return nil, fmt.Errorf("%s: %s: %w. Correct it", o.Source, o, err)
 		}
-		ing.named, ing.className = ing.className != "", cmp.Or(ing.className, fallback)
+		ing.namesClass, ing.className = ing.className != "", cmp.Or(ing.className, fallback)
 		annotated[ing.className] = annotated[ing.className] || len(ing.values) > 0
 		all = append(all, ing)
 	}
 	all = slices.DeleteFunc(all, func(ing *ingress) bool {
 		why := c.whySkipped(w, ing, annotated[ing.className])
 		if why != "" {
-			c.out.About(ing.object).NoEffect("", why)
-			if watched, _ := c.watches(w, ing.namespace); watched && c.serves(w, ing.className) {
-				c.noteStreamSnippet(ing)
+			c.out.NotesFor(ing.object).NoEffect("", why)
+			if watched, _ := c.watchesNamespace(w, ing.namespace); watched && c.servesClass(w, ing.className) {
+				c.recordStreamSnippet(ing)
 			}
 		}
 		return why != ""
 	})
 	for _, ing := range all {
-		ing.notes = c.out.About(ing.object)
+		ing.notes = c.out.NotesFor(ing.object)
 	}
 	return all, nil
 }
 
-// defaultClass returns the class of an Ingress that names none, and whether an IngressClass says so.
+// defaultClass returns the class for Ingresses that name none. declared reports whether an IngressClass is marked as
+// the default.
 func (c *conversion) defaultClass() (name string, declared bool) {
 	for _, o := range c.in.All(ingressGroup, "IngressClass") {
 		if o.GetAnnotations()[networkingv1.AnnotationIsDefaultIngressClass] == "true" {
@@ -85,13 +86,13 @@ func (c *conversion) defaultClass() (name string, declared bool) {
 	return defaultClass, false
 }
 
-// whySkipped says why an Ingress is left out, or returns "". annotated means that its class has Ingresses with
-// annotations of ingress-nginx.
+// whySkipped returns the reason why an Ingress is left out, or "". annotated means that some Ingress of the same class
+// has ingress-nginx annotations.
 func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string {
 	controller := c.classController(ing.className)
-	ing.proven = strings.HasPrefix(controller, "k8s.io/") && strings.Contains(controller, "nginx") ||
-		c.serves(w, ing.className)
-	watched, known := c.watches(w, ing.namespace)
+	ing.classConfirmed = strings.HasPrefix(controller, "k8s.io/") && strings.Contains(controller, "nginx") ||
+		c.servesClass(w, ing.className)
+	watched, known := c.watchesNamespace(w, ing.namespace)
 	switch {
 	case ing.object.GetLabels()["acme.cert-manager.io/http01-solver"] == "true":
 		return "cert-manager has created it for a challenge"
@@ -99,30 +100,32 @@ func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string
 		return "ingress-nginx does not watch its namespace"
 	case len(c.IngressClasses) > 0 && !slices.Contains(c.IngressClasses, ing.className):
 		return "its class " + ing.className + " is not among those of --ingress-class"
-	case len(c.IngressClasses) > 0, ing.proven,
+	case len(c.IngressClasses) > 0, ing.classConfirmed,
 		controller == "" && (annotated || strings.Contains(ing.className, "nginx")):
 		return ""
 	}
-	c.skipped[ing.className]++
+	c.skippedByClass[ing.className]++
 	return "nothing shows that ingress-nginx serves its class. If it does, pass --ingress-class " + ing.className
 }
 
-// isServed reports whether any ingress-nginx of the input serves a class.
-func (c *conversion) isServed(class string) bool {
-	return slices.ContainsFunc(c.workloads(), func(o convert.Object) bool { return c.serves(readWorkload(o), class) })
+// isClassServed reports whether any ingress-nginx controller in the input serves a class.
+func (c *conversion) isClassServed(class string) bool {
+	return slices.ContainsFunc(c.workloads(),
+		func(o convert.Object) bool { return c.servesClass(readWorkload(o), class) })
 }
 
-// skipsServed reports whether Ingresses were left out although an ingress-nginx of the input serves them.
-func (c *conversion) skipsServed() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(c.skipped)), c.isServed)
+// hasSkippedServedClass reports whether Ingresses were left out although an ingress-nginx controller in the input
+// serves their class.
+func (c *conversion) hasSkippedServedClass() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(c.skippedByClass)), c.isClassServed)
 }
 
-// reportSkipped puts the classes that were left out into the overview, if the user may have meant them.
+// reportSkipped lists the skipped classes in the overview, if the user may have meant to convert them.
 func (c *conversion) reportSkipped(othersConverted bool) {
-	for _, class := range slices.Sorted(maps.Keys(c.skipped)) {
-		field, count := "class "+class, fmt.Sprintf("its Ingresses (%d) are left out", c.skipped[class])
-		switch notes := c.out.AboutText("ingress-nginx"); {
-		case c.ConfigMap.Name == "" && c.isServed(class):
+	for _, class := range slices.Sorted(maps.Keys(c.skippedByClass)) {
+		field, count := "class "+class, fmt.Sprintf("its Ingresses (%d) are left out", c.skippedByClass[class])
+		switch notes := c.out.NotesForSubject("ingress-nginx"); {
+		case c.ConfigMap.Name == "" && c.isClassServed(class):
 			notes.NotConverted(field, count+", since another ingress-nginx serves them. Convert them with "+
 				"--ingress-class "+class)
 		case !othersConverted:
@@ -134,7 +137,7 @@ func (c *conversion) reportSkipped(othersConverted bool) {
 func parseIngress(o convert.Object, prefix string) (*ingress, error) {
 	var in struct {
 		Metadata struct {
-			Annotations       map[string]any // people forget the quotes of "true"
+			Annotations       map[string]any // not string, because people forget to quote "true"
 			CreationTimestamp time.Time
 		}
 		Spec networkingv1.IngressSpec
@@ -147,24 +150,24 @@ func parseIngress(o convert.Object, prefix string) (*ingress, error) {
 		return nil, err
 	}
 	ing := &ingress{settings: newSettings(nil), object: o, namespace: o.GetNamespace(), name: o.GetName(),
-		created: in.Metadata.CreationTimestamp, spec: in.Spec, others: map[string]string{}}
+		created: in.Metadata.CreationTimestamp, spec: in.Spec, otherAnnotations: map[string]string{}}
 	for key, value := range in.Metadata.Annotations {
 		if name, ok := strings.CutPrefix(key, prefix); ok {
-			ing.values[name] = strings.TrimSpace(scalar(value))
+			ing.values[name] = strings.TrimSpace(scalarText(value))
 		} else {
-			ing.others[key] = scalar(value)
+			ing.otherAnnotations[key] = scalarText(value)
 		}
 	}
-	ing.className = ing.others[classAnnotation]
+	ing.className = ing.otherAnnotations[classAnnotation]
 	if in.Spec.IngressClassName != nil {
 		ing.className = cmp.Or(*in.Spec.IngressClassName, ing.className)
 	}
-	delete(ing.others, classAnnotation)
+	delete(ing.otherAnnotations, classAnnotation)
 	return ing, nil
 }
 
-// scalar returns the text of a decoded JSON value.
-func scalar(value any) string {
+// scalarText formats a decoded JSON value as a string.
+func scalarText(value any) string {
 	switch v := value.(type) {
 	case nil:
 		return ""
@@ -185,7 +188,7 @@ func upgradeBackends(value any) {
 		for _, field := range v {
 			upgradeBackends(field)
 		}
-		v["defaultBackend"] = v["backend"] // only the spec has such a field; elsewhere it is ignored
+		v["defaultBackend"] = v["backend"] // only the spec has a defaultBackend; decoding ignores the field elsewhere
 		if name, ok := v["servicePort"].(string); ok {
 			v["service"] = Map{"name": v["serviceName"], "port": Map{"name": name}}
 		} else if v["serviceName"] != nil {
@@ -194,55 +197,59 @@ func upgradeBackends(value any) {
 	}
 }
 
-// compareAge orders Ingresses as ingress-nginx does: the oldest first, and of those of one second the last by name.
+// compareAge orders Ingresses as ingress-nginx does: oldest first, and in reverse order of namespace and name if they
+// were created in the same second.
 func compareAge(a, b *ingress) int {
-	if a.ageUnknown(b) {
+	if a.isAgeUnknown(b) {
 		return 0
 	}
 	return cmp.Or(a.created.Compare(b.created), strings.Compare(b.namespace+"/"+b.name, a.namespace+"/"+a.name))
 }
 
-// ageUnknown reports whether the input does not tell which of two Ingresses ingress-nginx prefers.
-func (ing *ingress) ageUnknown(other *ingress) bool {
+// isAgeUnknown reports whether both Ingresses lack a creation time. It is then unknown which Ingress ingress-nginx
+// prefers.
+func (ing *ingress) isAgeUnknown(other *ingress) bool {
 	return ing.created.IsZero() && other.created.IsZero()
 }
 
-func (ing *ingress) isCanary() bool { return ing.flag("canary", false) }
+func (ing *ingress) isCanary() bool { return ing.boolean("canary", false) }
 
-// readSnippets converts the snippets, before the servers are built from them.
+// readSnippets converts the snippets of the Ingress. It must run before the servers are built.
 func (ing *ingress) readSnippets() {
-	ing.snippets = []snippet{readSnippet(ing.settings, "configuration-snippet", inLocation), ing.controller.inLocations}
+	ing.snippets = []snippet{readSnippet(ing.settings, "configuration-snippet", inLocation),
+		ing.controller.locationSnippet}
 	ing.serverSnippet = readSnippet(ing.settings, "server-snippet", inServer)
 }
 
-// snippetAnswer returns the filters with which a snippet answers on all paths of the Ingress, or nil.
-func (ing *ingress) snippetAnswer() []filter {
+// snippetReply returns the filters for a snippet's redirect or direct response on all paths of the Ingress, or nil.
+func (ing *ingress) snippetReply() []filter {
 	for _, s := range ing.snippets {
-		if s.answer != nil {
-			return s.answer
+		if s.localReply != nil {
+			return s.localReply
 		}
 	}
 	return nil
 }
 
-// denyUnconverted denies for what is not converted, and may restrict access.
+// denyUnconverted makes an Ingress fail closed if it has anything that is not converted and may restrict access.
 func (c *conversion) denyUnconverted(ing *ingress) {
-	if ing.object.Doubt != "" {
-		ing.deny("the manifest", ing.object.Doubt)
+	if ing.object.Uncertainty != "" {
+		ing.deny("the manifest", ing.object.Uncertainty)
 	}
-	if _, known := c.watches(c.controller.workload, ing.namespace); !known {
+	if _, known := c.watchesNamespace(c.controller.workload, ing.namespace); !known {
 		ing.deny("the namespace", "the input does not tell whether ingress-nginx watches it. Add the Namespace, or "+
 			"convert the cluster")
 	}
-	ing.denyBy(lookupAnnotation)
-	for _, key := range slices.Sorted(maps.Keys(ing.others)) {
+	ing.denyByTable(lookupAnnotation)
+	for _, key := range slices.Sorted(maps.Keys(ing.otherAnnotations)) {
 		if ownerOf(key) != otherController {
 			continue
 		}
-		name, earlier := strings.CutPrefix(key, earlierPrefix)
-		if earlier && (!mayRestrict(name) || ing.values[name] == ing.others[key]) {
+		name, earlier := strings.CutPrefix(key, legacyPrefix)
+		if earlier && (!mayRestrict(name) || ing.values[name] == ing.otherAnnotations[key]) {
 			ing.notes.NoEffect(key, "ingress-nginx ignores annotations with its earlier prefix")
-		} else if ing.proven || ing.named && strings.Contains(ing.className, "nginx") && !mayBeForNginx(key) {
+		} else if ing.classConfirmed ||
+			ing.namesClass && strings.Contains(ing.className, "nginx") && !mayBeForNginx(key) {
 			ing.notes.NoEffect(key, "ingress-nginx ignores the annotations of other controllers")
 		} else {
 			ing.deny(key, "another controller may read it. Remove it if ingress-nginx serves this Ingress")
@@ -250,20 +257,20 @@ func (c *conversion) denyUnconverted(ing *ingress) {
 	}
 }
 
-// report records the verdicts that the table has.
-func (ing *ingress) report() {
+// reportAnnotations records a verdict from the annotations table for each annotation that has none yet.
+func (ing *ingress) reportAnnotations() {
 	unread := "ingress-nginx ignores it without the annotation or the path that it belongs to"
 	if ing.isCanary() {
 		for _, key := range slices.Sorted(maps.Keys(ing.values)) {
-			if !ing.read[key] && !strings.Contains(key, "canary") {
-				ing.ignore(key, "a canary has the settings of its main Ingress")
+			if !ing.wasRead[key] && !strings.Contains(key, "canary") {
+				ing.markNoEffect(key, "a canary has the settings of its main Ingress")
 			}
 		}
 	}
-	for _, key := range differsAsNothing {
-		if e := annotationsByName[key]; !ing.judged[key] && !e.isHarmless(ing.values[key]) {
-			ing.differs(key, e.note)
+	for _, key := range noticeableWhenDropped {
+		if e := annotationsByName[key]; !ing.hasVerdict[key] && !e.isHarmless(ing.values[key]) {
+			ing.markDifferent(key, e.note)
 		}
 	}
-	ing.reportBy(lookupAnnotation, annotationNames, unread)
+	ing.reportByTable(lookupAnnotation, annotationNames, unread)
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// maxListeners is the limit of a Gateway, and of a ListenerSet.
+// maxListeners is the most listeners that a Gateway or a ListenerSet may have.
 const maxListeners = 64
 
-// listenerSets divides the listeners of an Ingress among ListenerSets. Those on port 80 get sets of their own.
+// listenerSets divides the listeners of an Ingress among ListenerSets. Listeners on port 80 get separate sets.
 func (ing *ingress) listenerSets() (sets [][]*listener) {
-	for _, listeners := range [][]*listener{ing.listeners, ing.plainListeners} {
+	for _, listeners := range [][]*listener{ing.listeners, ing.httpListeners} {
 		var gateways []*gateway
 		byGateway := map[*gateway][]*listener{}
 		for _, l := range listeners {
@@ -31,12 +31,12 @@ func (ing *ingress) listenerSets() (sets [][]*listener) {
 func (c *conversion) nameListenerSets(ing *ingress) {
 	for _, set := range ing.listenerSets() {
 		parts := []string{ing.name}
-		if set[0].plain {
+		if set[0].isHTTP {
 			parts = append(parts, "http")
 		}
-		name := c.name("ListenerSet", ing.namespace, parts...)
+		name := c.uniqueName("ListenerSet", ing.namespace, parts...)
 		for _, l := range set {
-			l.set = name
+			l.listenerSet = name
 		}
 	}
 }
@@ -44,7 +44,7 @@ func (c *conversion) nameListenerSets(ing *ingress) {
 func (ing *ingress) writeListenerSets() {
 	for _, set := range ing.listenerSets() {
 		var listeners []Map
-		var owners []owner
+		var owners []annotationOwner
 		names := map[string]bool{}
 		for _, l := range set {
 			name := convert.Name(strings.Replace(l.hostname, "*", "any", 1))
@@ -53,24 +53,24 @@ func (ing *ingress) writeListenerSets() {
 			}
 			names[name] = true
 			if l.secret != "" {
-				owners = []owner{certManager}
+				owners = []annotationOwner{certManager}
 			}
 			listeners = append(listeners, l.spec(name))
 		}
 		g := set[0].gateway
-		u := convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].set,
-			Map{"parentRef": reference(g.namespace, g.name, ing), "listeners": listeners})
-		if set[0].plain {
+		u := convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].listenerSet,
+			Map{"parentRef": objectRef(g.namespace, g.name, ing), "listeners": listeners})
+		if set[0].isHTTP {
 			u.SetAnnotations(ing.dnsTargets())
 		}
-		ing.add(u, owners...)
+		ing.addObject(u, owners...)
 	}
 }
 
 func (l *listener) spec(name string) Map {
 	spec := Map{"name": name, "hostname": l.hostname, "port": 443}
 	switch {
-	case l.plain:
+	case l.isHTTP:
 		spec["protocol"], spec["port"] = "HTTP", 80
 	case l.secret == "":
 		spec["protocol"], spec["tls"] = "TLS", Map{"mode": "Passthrough"}
@@ -78,13 +78,13 @@ func (l *listener) spec(name string) Map {
 		spec["protocol"], spec["tls"] = "HTTPS", Map{"certificateRefs": []Map{{"name": l.secret}}}
 	}
 	if len(l.namespaces) > 1 {
-		spec["allowedRoutes"] = routesFrom(slices.Sorted(maps.Keys(l.namespaces)))
+		spec["allowedRoutes"] = allowedRoutesFrom(slices.Sorted(maps.Keys(l.namespaces)))
 	}
 	return spec
 }
 
-// routesFrom returns the allowedRoutes of a listener for some namespaces.
-func routesFrom(namespaces []string) Map {
+// allowedRoutesFrom returns an allowedRoutes value that accepts routes from the given namespaces.
+func allowedRoutesFrom(namespaces []string) Map {
 	return Map{"namespaces": Map{"from": "Selector", "selector": Map{"matchExpressions": []Map{{
 		"key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces}}}}}
 }

@@ -17,142 +17,146 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// balancer is how clients reach ingress-nginx, and so how they will reach the Gateways.
+// loadBalancer describes how clients reach ingress-nginx, and therefore how they will reach the Gateways.
 //
-// A Gateway never becomes reachable for more clients than ingress-nginx is. Whatever may limit who reaches it is either
-// carried over, or the Gateways get no load balancer until a person has looked: see withhold.
-type balancer struct {
-	notes      *convert.Notes // nil if the input says nothing
-	service    Map            // spec.service of the EnvoyFleet of the GatewayClass
-	allowed    []netip.Prefix // for the AccessPolicies of the Gateways
-	offloaded  bool           // the load balancer ends TLS, and sends port 443 to nginx's port for HTTP
-	toRedirect bool           // it sends port 80 to the server of the http-snippet
-	withheld   bool
-	class      string // the GatewayClass
+// A Gateway never becomes reachable by more clients than ingress-nginx is. If a setting may limit who reaches
+// ingress-nginx and cannot be carried over, the Gateways get no load balancer until a person has reviewed it. See
+// forceClusterIP.
+type loadBalancer struct {
+	notes              *convert.Notes // nil if the input does not show how ingress-nginx is exposed
+	service            Map            // spec.service of the EnvoyFleet of the GatewayClass
+	sourceRanges       []netip.Prefix // the ranges that the Gateways' AccessPolicies allow
+	tlsOffloaded       bool           // the load balancer terminates TLS, and forwards port 443 to nginx's HTTP port
+	usesRedirectServer bool           // the load balancer forwards port 80 to the server in http-snippet
+	clusterIPOnly      bool
+	class              string // name of the GatewayClass
 }
 
 // redirectsHTTP reports whether all requests on port 80 are redirected, and the Ingresses are served on port 443.
-func (b *balancer) redirectsHTTP() bool { return b.offloaded && b.toRedirect }
+func (b *loadBalancer) redirectsHTTP() bool { return b.tlsOffloaded && b.usesRedirectServer }
 
-// withhold makes the Gateways' Services ClusterIP, because the input does not show who may reach ingress-nginx. It
-// reports the field as not converted, with the reason.
-func (b *balancer) withhold(field, why string) {
-	b.withheld = true
+// forceClusterIP gives the Gateways Services of type ClusterIP, because the input does not show who may reach
+// ingress-nginx. It reports the field as not converted, with the reason.
+func (b *loadBalancer) forceClusterIP(field, why string) {
+	b.clusterIPOnly = true
 	b.notes.NotConverted(field, why+". So that nothing becomes public, the Gateway gets no load balancer. Check "+
 		"service in the EnvoyFleet "+fleetNamespace+"/"+b.class+", and set its type to LoadBalancer")
 }
 
-// fleetNamespace holds the EnvoyFleet of the GatewayClass, which only those who run Fleetgate should change.
+// fleetNamespace is the namespace of the GatewayClass's EnvoyFleet, which only Fleetgate's operators should change.
 const fleetNamespace = "fleetgate-system"
 
-// entrance is a Service of ingress-nginx.
-type entrance struct {
+// controllerService is a Service that exposes ingress-nginx.
+type controllerService struct {
 	convert.Object
 	service corev1.Service
 }
 
-// readBalancer converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet, unless the defaults do.
-func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
-	b := &balancer{service: Map{}, class: convert.Name(c.GatewayClass, c.Gateway.Namespace, c.Gateway.Name)}
-	all, invalid := c.entrances(k)
+// readBalancer converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet. It writes neither object if
+// the defaults are sufficient.
+func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalancer {
+	b := &loadBalancer{service: Map{}, class: convert.Name(c.GatewayClass, c.Gateway.Namespace, c.Gateway.Name)}
+	all, invalid := c.controllerServices(k)
 	switch {
-	case !k.found() && c.hasWorkload():
+	case !k.exists() && c.hasWorkload():
 		b.notes = k.notes
-		b.withhold("Service", "the controller in the input is not that of these Ingresses")
+		b.forceClusterIP("Service", "the controller in the input is not that of these Ingresses")
 	case invalid != nil:
-		b.notes = c.out.About(*invalid)
-		b.withhold("", "it is no valid Service")
+		b.notes = c.out.NotesFor(*invalid)
+		b.forceClusterIP("", "it is no valid Service")
 	case len(all) > 0:
-		b.notes = c.out.About(all[0].Object)
+		b.notes = c.out.NotesFor(all[0].Object)
 		b.readService(k, all[0])
-		b.reportOthers(k, all[1:])
+		b.reportOtherServices(k, all[1:])
 	case k.hostNetwork || slices.ContainsFunc(k.ports, func(p corev1.ContainerPort) bool { return p.HostPort != 0 }):
-		b.notes = c.out.About(k.Object)
+		b.notes = c.out.NotesFor(k.Object)
 		b.readHostPorts(k)
-	case k.found():
-		b.notes = c.out.About(k.Object)
-		b.withhold("Service", "the input has no Service for these pods, so who reaches them is unknown")
+	case k.exists():
+		b.notes = c.out.NotesFor(k.Object)
+		b.forceClusterIP("Service", "the input has no Service for these pods, so who reaches them is unknown")
 	}
 	for _, ing := range served {
-		if k.found() && ing.named && !c.serves(k.workload, ing.className) {
-			b.withhold("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, and "+
-				"its own controller")
+		if k.exists() && ing.namesClass && !c.servesClass(k.workload, ing.className) {
+			b.forceClusterIP("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, "+
+				"and its own controller")
 		}
 	}
-	if b.withheld {
+	if b.clusterIPOnly {
 		b.service["type"] = "ClusterIP"
 	}
 	if len(b.service) == 0 {
 		b.class = c.GatewayClass
 		return b
 	}
-	b.notes.Add(convert.New(convert.Fleetgate, "EnvoyFleet", fleetNamespace, b.class, Map{"service": b.service}))
+	b.notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", fleetNamespace, b.class, Map{"service": b.service}))
 	b.notes.Add(convert.New(convert.GatewayAPI, "GatewayClass", "", b.class, Map{
 		"controllerName": convert.ControllerName, "parametersRef": Map{"group": convert.FleetgateGroup,
 			"kind": "EnvoyFleet", "namespace": fleetNamespace, "name": b.class}}))
 	return b
 }
 
-func (b *balancer) readHostPorts(k *controller) {
+func (b *loadBalancer) readHostPorts(k *controller) {
 	k.exposeStreamsOnNodes()
 	if !k.opensHTTPOnNodes() {
-		b.withhold("host ports", "those for HTTP are not open on all addresses of the nodes, as a NodePort would be")
+		b.forceClusterIP("host ports", "those for HTTP are not open on all addresses of the nodes, as a "+
+			"NodePort would be")
 		return
 	}
 	b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
 	b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
 }
 
-// entrances returns the Services that lead clients to ingress-nginx, the one that it publishes first. It also returns
-// one that cannot be read, if there is any.
-func (c *conversion) entrances(k *controller) (all []entrance, invalid *convert.Object) {
+// controllerServices returns the Services that expose ingress-nginx, with the Service of --publish-service first. If a
+// Service cannot be decoded, it returns only that Service, as invalid.
+func (c *conversion) controllerServices(k *controller) (all []controllerService, invalid *convert.Object) {
 	for _, o := range c.in.All("", "Service") {
-		e := entrance{Object: o}
-		if !k.hasService(o) {
+		e := controllerService{Object: o}
+		if !k.isSelectedBy(o) {
 			continue
 		}
 		if o.Decode(&e.service) != nil {
 			return nil, &o
 		}
 		if slices.ContainsFunc(e.service.Spec.Ports, func(p corev1.ServicePort) bool { return k.schemeOf(p) != "" }) ||
-			!k.found() && e.service.Spec.Type == corev1.ServiceTypeLoadBalancer {
+			!k.exists() && e.service.Spec.Type == corev1.ServiceTypeLoadBalancer {
 			all = append(all, e)
 		}
 	}
-	rank := func(e entrance) int {
-		if k.publishes(e.Object) {
+	rank := func(e controllerService) int {
+		if k.publishesService(e.Object) {
 			return 2
 		}
 		return slices.Index([]corev1.ServiceType{corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer},
 			e.service.Spec.Type)
 	}
-	slices.SortStableFunc(all, func(a, b entrance) int { return cmp.Compare(rank(b), rank(a)) })
+	slices.SortStableFunc(all, func(a, b controllerService) int { return cmp.Compare(rank(b), rank(a)) })
 	return all, nil
 }
 
-func (w workload) publishes(service convert.Object) bool {
+func (w workload) publishesService(service convert.Object) bool {
 	return w.args["publish-service"] == service.GetNamespace()+"/"+service.GetName()
 }
 
-// hasService reports whether a Service selects the pods. Without them, only its labels tell.
-func (w workload) hasService(o convert.Object) bool {
+// isSelectedBy reports whether a Service selects the controller's pods. If the input lacks the workload, or the Service
+// has no selector, it judges by the Service's labels.
+func (w workload) isSelectedBy(o convert.Object) bool {
 	spec, _ := o.Object["spec"].(Map)
 	written, _ := spec["selector"].(Map)
-	if !w.found() || len(written) == 0 {
+	if !w.exists() || len(written) == 0 {
 		component := cmp.Or(o.GetLabels()["app.kubernetes.io/component"], "controller")
-		return w.publishes(o) || ofController(o) && component == "controller" &&
-			(!w.found() || o.GetNamespace() == w.GetNamespace())
+		return w.publishesService(o) || hasControllerLabels(o) && component == "controller" &&
+			(!w.exists() || o.GetNamespace() == w.GetNamespace())
 	}
 	selector := labels.Set{}
 	for key, value := range written {
-		selector[key] = scalar(value)
+		selector[key] = scalarText(value)
 	}
-	return w.publishes(o) ||
+	return w.publishesService(o) ||
 		o.GetNamespace() == w.GetNamespace() && labels.SelectorFromValidatedSet(selector).Matches(w.podLabels)
 }
 
-// targetOf returns the port of the pods to which a port of a Service leads, or 0 if the pods lack its name.
-func (w workload) targetOf(p corev1.ServicePort) int32 {
+// targetPort returns the container port to which a Service port forwards, or 0 if the pods have no port of that name.
+func (w workload) targetPort(p corev1.ServicePort) int32 {
 	if p.TargetPort.Type != intstr.String {
 		return cmp.Or(p.TargetPort.IntVal, p.Port)
 	}
@@ -164,9 +168,10 @@ func (w workload) targetOf(p corev1.ServicePort) int32 {
 	return 0
 }
 
-// schemeOf returns what nginx speaks at the target of a port: http, https, or "" for anything else.
+// schemeOf returns the protocol that nginx serves on the target of a Service port: "http", "https", or "" for any
+// other.
 func (w workload) schemeOf(p corev1.ServicePort) string {
-	number := w.targetOf(p)
+	number := w.targetPort(p)
 	if number == 0 {
 		return map[string]string{"http": "http", "https": "https"}[p.TargetPort.StrVal]
 	}
@@ -174,36 +179,36 @@ func (w workload) schemeOf(p corev1.ServicePort) string {
 		cmp.Or(w.args["https-port"], "443"): "https"}[strconv.Itoa(int(number))]
 }
 
-func (b *balancer) reportOthers(k *controller, others []entrance) {
+func (b *loadBalancer) reportOtherServices(k *controller, others []controllerService) {
 	for _, other := range others {
 		switch {
 		case cmp.Or(other.service.Spec.Type, corev1.ServiceTypeClusterIP) == corev1.ServiceTypeClusterIP:
 			b.notes.Different(other.String(),
 				"it goes on leading to ingress-nginx. Its clients need the Gateway's Service")
-		case k.found():
+		case k.exists():
 			b.notes.NotConverted(other.String(), "it leads to ingress-nginx too, and a Gateway has one Service. Add a "+
 				"Gateway of another class for it")
 		default:
-			b.withhold(other.String(), "it may be the Service of this ingress-nginx instead, which only its "+
+			b.forceClusterIP(other.String(), "it may be the Service of this ingress-nginx instead, which only its "+
 				"Deployment tells")
 		}
 	}
 }
 
-func (b *balancer) readService(k *controller, e entrance) {
+func (b *loadBalancer) readService(k *controller, e controllerService) {
 	spec := e.service.Spec
-	if e.Doubt != "" {
-		b.withhold("the manifest", e.Doubt)
+	if e.Uncertainty != "" {
+		b.forceClusterIP("the manifest", e.Uncertainty)
 	}
-	b.set("type", string(cmp.Or(spec.Type, corev1.ServiceTypeClusterIP)), "LoadBalancer")
+	b.copyField("type", string(cmp.Or(spec.Type, corev1.ServiceTypeClusterIP)), "LoadBalancer")
 	if spec.Type == corev1.ServiceTypeNodePort || spec.Type == corev1.ServiceTypeLoadBalancer {
-		b.set("externalTrafficPolicy", string(spec.ExternalTrafficPolicy), "Cluster")
+		b.copyField("externalTrafficPolicy", string(spec.ExternalTrafficPolicy), "Cluster")
 	}
 	if spec.LoadBalancerClass != nil {
-		b.set("loadBalancerClass", *spec.LoadBalancerClass, "")
+		b.copyField("loadBalancerClass", *spec.LoadBalancerClass, "")
 	}
 	if spec.IPFamilyPolicy != nil {
-		b.set("ipFamilyPolicy", string(*spec.IPFamilyPolicy), "SingleStack")
+		b.copyField("ipFamilyPolicy", string(*spec.IPFamilyPolicy), "SingleStack")
 	}
 	if len(spec.ExternalIPs) > 0 {
 		b.notes.NotConverted("spec.externalIPs", "ingress-nginx keeps them. Request others in the Gateway's addresses")
@@ -219,8 +224,8 @@ func (b *balancer) readService(k *controller, e entrance) {
 	}
 }
 
-// set copies a field of the Service's spec, unless it has the default of an EnvoyFleet.
-func (b *balancer) set(field, value, otherwise string) {
+// copyField copies a field of the Service's spec to the EnvoyFleet, unless the value is the EnvoyFleet's default.
+func (b *loadBalancer) copyField(field, value, otherwise string) {
 	if value == "" {
 		return
 	}
@@ -230,17 +235,18 @@ func (b *balancer) set(field, value, otherwise string) {
 	}
 }
 
-func (b *balancer) readPorts(k *controller, spec corev1.ServiceSpec) {
+func (b *loadBalancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 	missing := map[int32]bool{80: true, 443: true}
 	for _, p := range spec.Ports {
 		field := fmt.Sprint("port ", p.Port)
 		switch scheme := k.schemeOf(p); {
-		case k.exposeStream(p): // The verdict is on the entry of the stream.
+		case k.exposeStream(p): // The verdict is recorded on the stream's ConfigMap entry.
 		case p.Port == 443 && scheme == "http":
-			b.offloaded = true
+			b.tlsOffloaded = true
 			b.notes.Different(field, "the load balancer ends TLS, so the listener has HTTP, and spec.tls is not used")
-		case p.Port == 80 && scheme == "" && k.inHTTP.server != nil && k.inHTTP.server.port == k.targetOf(p):
-			b.toRedirect = true
+		case p.Port == 80 && scheme == "" && k.httpSnippet.server != nil &&
+			k.httpSnippet.server.port == k.targetPort(p):
+			b.usesRedirectServer = true
 			b.notes.Exact(field)
 		case p.Port == 80 && scheme == "http", p.Port == 443 && scheme == "https":
 			b.notes.Exact(field)
@@ -258,40 +264,43 @@ func (b *balancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 }
 
 var (
-	// aboutNginx matches the annotations that controllers write, and those that describe the pods.
-	aboutNginx = regexp.MustCompile(`(?i)neg-status|allocated-from-pool|vipHost|cattle\.io/|prometheus\.io/|` +
+	// descriptiveKey matches the annotations that controllers write, and the annotations that describe the pods.
+	descriptiveKey = regexp.MustCompile(`(?i)neg-status|allocated-from-pool|vipHost|cattle\.io/|prometheus\.io/|` +
 		`digitalocean.com/load-balancer-id|^service\.kubernetes\.io/(backend-|firewall-|healthcheck|\w+-forwarding-)`)
-	probing = regexp.MustCompile(`(?i)health-?(check|probe)`)
-	// identifying matches the annotations that name one load balancer, or its addresses. With them, a second Service
-	// would take these from ingress-nginx.
-	identifying = regexp.MustCompile(`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
+	healthCheckKey = regexp.MustCompile(`(?i)health-?(check|probe)`)
+	// identityKey matches the annotations that identify one load balancer or its addresses. A second Service with the
+	// same annotations would take the load balancer or the addresses away from ingress-nginx.
+	identityKey = regexp.MustCompile(`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
 		`eip-allocations|port-id|ip(v[46])?-addresses|pip-name|pls-name|dns-label-name|shared-ip|sharing-key|ipam-ips`)
-	// existing matches those among them that name something which was made elsewhere, and may be private.
-	existing = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
-	// internal matches the annotations with which clouds make a load balancer internal, or choose a pool of addresses.
-	internal = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
+	// existingResourceKey matches the subset of identityKey that names a resource which was created elsewhere, and may
+	// be private.
+	existingResourceKey = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
+	// internalAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an address
+	// pool.
+	internalAnnotation = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
 		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
 		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +
 		`^metallb\.[.\w]+/address-pool=`)
-	// carrierNAT is shared address space (RFC 6598), which the internet does not reach either.
+	// carrierNAT is the shared address space of RFC 6598. Like private addresses, it is unreachable from the internet.
 	carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
 )
 
-// readAnnotations returns the annotations to copy, and judges the addresses that the Gateway will not have.
-func (b *balancer) readAnnotations(service corev1.Service) map[string]string {
-	all, kept, pins := convert.WithoutOwners(service.Annotations), map[string]string{}, map[string]string{}
+// readAnnotations returns the Service annotations to copy. It also records verdicts for the addresses that the Gateway
+// will not take over.
+func (b *loadBalancer) readAnnotations(service corev1.Service) map[string]string {
+	all, kept, pins := convert.WithoutOwnerKeys(service.Annotations), map[string]string{}, map[string]string{}
 	staysInternal := false
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		switch {
-		case aboutNginx.MatchString(key):
+		case descriptiveKey.MatchString(key):
 			b.notes.NoEffect(key, "it describes ingress-nginx, and configures no load balancer")
-		case probing.MatchString(key):
+		case healthCheckKey.MatchString(key):
 			b.notes.Different(key, "it is left out, since Envoy has no /healthz. The provider's default check applies")
-		case identifying.MatchString(key):
+		case identityKey.MatchString(key):
 			pins[key] = all[key]
 		default:
 			kept[key] = all[key]
-			staysInternal = staysInternal || internal.MatchString(key+"="+all[key])
+			staysInternal = staysInternal || internalAnnotation.MatchString(key+"="+all[key])
 			b.notes.Exact(key)
 		}
 	}
@@ -304,8 +313,9 @@ func (b *balancer) readAnnotations(service corev1.Service) map[string]string {
 	}
 	for _, key := range slices.Sorted(maps.Keys(pins)) {
 		if service.Spec.Type == corev1.ServiceTypeLoadBalancer && !staysInternal &&
-			(existing.MatchString(key) || slices.ContainsFunc(split(pins[key]), isPrivate)) {
-			b.withhold(key, "ingress-nginx keeps this address, and nothing says that a new one would be as private")
+			(existingResourceKey.MatchString(key) || slices.ContainsFunc(splitList(pins[key]), isPrivate)) {
+			b.forceClusterIP(key, "ingress-nginx keeps this address, and nothing says that a new one would be "+
+				"as private")
 		} else {
 			b.notes.Different(key, "ingress-nginx keeps it, so that both can run. The Gateway gets a new address")
 		}
@@ -318,12 +328,13 @@ func isPrivate(text string) bool {
 	return err == nil && (address.IsPrivate() || carrierNAT.Contains(address))
 }
 
-// readSourceRanges converts loadBalancerSourceRanges, which an EnvoyFleet lacks. Clouds also read the ranges from an
-// annotation, but kube-proxy does not. So the Gateway checks them too, which it can only if it sees the sender.
-func (b *balancer) readSourceRanges(k *controller, spec corev1.ServiceSpec, annotations map[string]string) {
+// readSourceRanges converts loadBalancerSourceRanges, for which an EnvoyFleet has no field. Cloud providers also read
+// the ranges from an annotation, but kube-proxy does not. The Gateway therefore checks the ranges too, which works only
+// if Envoy sees the sender's address.
+func (b *loadBalancer) readSourceRanges(k *controller, spec corev1.ServiceSpec, annotations map[string]string) {
 	const field = "spec.loadBalancerSourceRanges"
 	list := strings.Join(spec.LoadBalancerSourceRanges, ",")
-	allowed, err := ranges(list)
+	allowed, err := parseRanges(list)
 	switch {
 	case list == "":
 		return
@@ -334,10 +345,11 @@ func (b *balancer) readSourceRanges(k *controller, spec corev1.ServiceSpec, anno
 		b.notes.NoEffect(field, "it admits all addresses")
 		return
 	case err != nil || spec.ExternalTrafficPolicy != corev1.ServiceExternalTrafficPolicyLocal ||
-		k.proxyProtocol() || k.trustsAddresses():
-		b.withhold(field, "it became an annotation that only some providers read, and Envoy does not see the sender")
+		k.usesProxyProtocol() || k.trustsForwardedIP():
+		b.forceClusterIP(field, "it became an annotation that only some providers read, and Envoy does not see "+
+			"the sender")
 	default:
-		b.allowed = allowed
+		b.sourceRanges = allowed
 		b.notes.Different(field, "it became an annotation for the provider, and the Gateway's AccessPolicy, which "+
 			"also applies to clients in the cluster")
 	}

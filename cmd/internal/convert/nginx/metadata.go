@@ -10,21 +10,21 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// owner is who reads an annotation that is not ingress-nginx's.
-type owner int
+// annotationOwner identifies the tool that reads an annotation which does not belong to ingress-nginx.
+type annotationOwner int
 
 const (
-	anybody owner = iota
+	unknownOwner annotationOwner = iota
 	certManager
 	externalDNS
 	otherController
 )
 
-// controllerWords occur in the prefixes of the annotations of Ingress controllers.
+// controllerWords lists words that occur in the annotation prefixes of Ingress controllers.
 var controllerWords = []string{"ingress", "nginx", "traefik", "haproxy", "konghq", "contour", "apisix", "zalando.org",
 	"networking.gke.io", "higress", "pomerium", "tailscale"}
 
-func ownerOf(annotation string) owner {
+func ownerOf(annotation string) annotationOwner {
 	prefix, _, _ := strings.Cut(strings.ToLower(annotation), "/")
 	switch {
 	case strings.HasSuffix(prefix, "cert-manager.io"), annotation == "kubernetes.io/tls-acme":
@@ -34,55 +34,55 @@ func ownerOf(annotation string) owner {
 	case slices.ContainsFunc(controllerWords, func(word string) bool { return strings.Contains(prefix, word) }):
 		return otherController
 	}
-	return anybody
+	return unknownOwner
 }
 
-// mayBeForNginx reports whether a controller whose class is called nginx may read an annotation: F5's, or an
-// ingress-nginx with its earlier prefix.
+// mayBeForNginx reports whether another controller with the class name nginx may read an annotation. That controller
+// could be F5's NGINX Ingress Controller, or an ingress-nginx that uses the legacy prefix.
 func mayBeForNginx(annotation string) bool {
-	return strings.Contains(strings.ToLower(annotation), "nginx") || strings.HasPrefix(annotation, earlierPrefix)
+	return strings.Contains(strings.ToLower(annotation), "nginx") || strings.HasPrefix(annotation, legacyPrefix)
 }
 
-// annotationsFor returns the annotations that some owners read.
-func (ing *ingress) annotationsFor(owners ...owner) map[string]string {
-	out := maps.Clone(ing.others)
+// annotationsFor returns the annotations that belong to the given owners.
+func (ing *ingress) annotationsFor(owners ...annotationOwner) map[string]string {
+	out := maps.Clone(ing.otherAnnotations)
 	maps.DeleteFunc(out, func(key, _ string) bool { return !slices.Contains(owners, ownerOf(key)) })
-	return convert.WithoutOwners(out)
+	return convert.WithoutOwnerKeys(out)
 }
 
-// managed reports whether cert-manager issues the certificates, for the hosts that spec.tls lists.
-func (ing *ingress) managed() bool { return len(ing.annotationsFor(certManager)) > 0 }
+// usesCertManager reports whether cert-manager issues the certificates for the hosts in spec.tls.
+func (ing *ingress) usesCertManager() bool { return len(ing.annotationsFor(certManager)) > 0 }
 
-// add adds an object with the labels of the Ingress, and the annotations that some owners read. The object's own
-// annotations stay.
-func (ing *ingress) add(u *unstructured.Unstructured, owners ...owner) {
+// addObject adds an object to the output, with the labels of the Ingress and the annotations that belong to the given
+// owners. The object keeps its own annotations.
+func (ing *ingress) addObject(u *unstructured.Unstructured, owners ...annotationOwner) {
 	annotations := ing.annotationsFor(owners...)
-	maps.DeleteFunc(annotations, func(key, _ string) bool { return isDNSTarget(key) || isForSolver(key) })
+	maps.DeleteFunc(annotations, func(key, _ string) bool { return isDNSTarget(key) || isSolverAnnotation(key) })
 	if own := u.GetAnnotations(); len(annotations) > 0 {
 		maps.Copy(annotations, own)
 		u.SetAnnotations(annotations)
 	}
-	u.SetLabels(convert.WithoutOwners(ing.object.GetLabels()))
+	u.SetLabels(convert.WithoutOwnerKeys(ing.object.GetLabels()))
 	ing.notes.Add(u)
 }
 
-// isForSolver reports whether an annotation configures the Ingress that answers an HTTP-01 challenge.
-func isForSolver(annotation string) bool {
+// isSolverAnnotation reports whether an annotation configures the Ingress that answers an HTTP-01 challenge.
+func isSolverAnnotation(annotation string) bool {
 	return annotation == "acme.cert-manager.io/http01-edit-in-place" ||
 		strings.HasPrefix(annotation, "acme.cert-manager.io/http01-ingress-")
 }
 
-const needsRouteSource = "external-dns needs the source gateway-httproute to read it"
+const routeSourceNote = "external-dns needs the source gateway-httproute to read it"
 
-// reportTools records verdicts for the annotations of cert-manager and external-dns.
-func (ing *ingress) reportTools() {
+// reportToolAnnotations records verdicts for the annotations of cert-manager and external-dns.
+func (ing *ingress) reportToolAnnotations() {
 	for _, key := range slices.Sorted(maps.Keys(ing.annotationsFor(certManager, externalDNS))) {
 		switch {
 		case isDNSTarget(key):
 			ing.reportDNSTarget(key)
 		case ownerOf(key) == externalDNS:
-			ing.notes.Different(key, needsRouteSource)
-		case isForSolver(key):
+			ing.notes.Different(key, routeSourceNote)
+		case isSolverAnnotation(key):
 			ing.notes.NoEffect(key, "the solver gatewayHTTPRoute creates a route of its own")
 		case len(ing.listeners) == 0:
 			ing.notes.NoEffect(key, "the Ingress has no certificate that an older one does not have")

@@ -1,12 +1,13 @@
-// Package nginx converts Ingresses, with the annotations, the ConfigMap and the defaults of ingress-nginx v1.15.
+// Package nginx converts Ingresses to Gateway API and Fleetgate objects. It follows the annotations, the ConfigMap and
+// the defaults of ingress-nginx v1.15.
 //
-// It first builds what ingress-nginx builds: a server for each host, with the locations of all Ingresses that name it.
-// Only there can it be seen which path wins, and which paths are regular expressions. Then each Ingress becomes routes
-// and policies in its own namespace, and a ListenerSet for its certificates.
+// It first builds the same model as ingress-nginx: a server for each host, with the locations of all Ingresses that
+// name the host. Only this model shows which path wins, and which paths are regular expressions. Each Ingress then
+// becomes routes and policies in its own namespace, and a ListenerSet for its certificates.
 //
-// kubernetes-sigs/ingress2gateway does not serve as a library. Its model has no place for authentication, limits or a
-// path that must deny, so each Ingress would have to be read twice. And its one module requires Helm, Istio, Kong and
-// Envoy Gateway, with older versions of Kubernetes and the Gateway API.
+// kubernetes-sigs/ingress2gateway is not suitable as a library. Its model cannot express authentication, limits, or a
+// path that must fail closed, so each Ingress would have to be read twice. Its single module also requires Helm, Istio,
+// Kong and Envoy Gateway, with older versions of Kubernetes and the Gateway API.
 package nginx
 
 import (
@@ -21,7 +22,7 @@ import (
 
 const ingressGroup = "networking.k8s.io"
 
-// Origin converts from ingress-nginx.
+// Origin describes ingress-nginx as a source for package convert: the kinds to read, and the conversion function.
 var Origin = convert.Origin{Name: "ingress-nginx", Convert: run, Kinds: []convert.Kind{
 	{Group: ingressGroup, Version: "v1", Name: "Ingress", Resource: "ingresses"},
 	{Group: ingressGroup, Version: "v1", Name: "IngressClass", Resource: "ingressclasses", Optional: true},
@@ -32,45 +33,46 @@ var Origin = convert.Origin{Name: "ingress-nginx", Convert: run, Kinds: []conver
 	{Group: "apps", Version: "v1", Name: "DaemonSet", Resource: "daemonsets", Optional: true},
 }}
 
-// Map is a part of an object of the output.
+// Map is a JSON object within an output manifest.
 type Map = convert.Map
 
 // conversion is the state of one run.
 type conversion struct {
 	convert.Options
-	in         *convert.Input
-	out        *convert.Result
-	controller *controller
-	classes    []*class
-	gateways   []*gateway
-	skipped    map[string]int    // the number of Ingresses of each class that nothing shows to be the controller's
-	taken      map[string]int    // how often KIND/NAMESPACE/NAME was asked for
-	shared     map[string]string // names of the objects that Ingresses share, by what they are for
+	in             *convert.Input
+	out            *convert.Result
+	controller     *controller
+	classes        []*ingressClass
+	gateways       []*gateway
+	skippedByClass map[string]int    // number of Ingresses left out because their class is not known to be served
+	nameCounts     map[string]int    // how often each KIND/NAMESPACE/NAME was requested
+	sharedNames    map[string]string // names of the objects that Ingresses share, by purpose
 
-	streamSnippet string // an object whose stream-snippet nginx may obey, or ""
+	streamSnippetOwner string // an object whose stream-snippet nginx may obey, or ""
 
-	backendTLS      map[convert.Port]Map // the validation of its BackendTLSPolicy
+	backendTLS      map[convert.Port]Map // the validation field of each port's BackendTLSPolicy
 	servicePolicies convert.PortPolicies
 }
 
-// class holds the Ingresses of one class. Classes never share a Gateway, because one is often internal.
-type class struct {
-	name      string
-	ingresses []*ingress // the oldest first, which wins conflicts
-	servers   map[string]*server
-	hosts     []*server // in the order of their creation
+// ingressClass holds the Ingresses of one class. Classes never share a Gateway, because one of the classes is often
+// internal.
+type ingressClass struct {
+	name       string
+	ingresses  []*ingress // oldest first; the older Ingress wins a conflict
+	servers    map[string]*server
+	serverList []*server // the values of servers, in order of creation
 }
 
 func run(in *convert.Input, o convert.Options, out *convert.Result) error {
-	c := &conversion{Options: o, in: in, out: out, taken: map[string]int{}, shared: map[string]string{},
-		skipped:    map[string]int{},
-		backendTLS: map[convert.Port]Map{}, servicePolicies: convert.PortPolicies{}}
+	c := &conversion{Options: o, in: in, out: out, nameCounts: map[string]int{}, sharedNames: map[string]string{},
+		skippedByClass: map[string]int{},
+		backendTLS:     map[convert.Port]Map{}, servicePolicies: convert.PortPolicies{}}
 	pods, ambiguous := c.findWorkload()
 	all, err := c.readIngresses(pods)
 	switch {
 	case err != nil:
 		return err
-	case ambiguous != nil && (len(all) > 0 || c.skipsServed()):
+	case ambiguous != nil && (len(all) > 0 || c.hasSkippedServedClass()):
 		return ambiguous
 	}
 	c.reportSkipped(len(all) > 0)
@@ -83,7 +85,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	all = c.withoutIgnored(all)
 	c.groupByClass(all)
 	for _, cl := range c.classes {
-		cl.buildServers(c.controller.inServers)
+		cl.buildServers(c.controller.serverSnippet)
 		c.assignGateways(cl)
 	}
 	c.assignStreams(all)
@@ -93,24 +95,24 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 		c.readAnnotations(ing)
 	}
 	for _, cl := range c.classes {
-		cl.spreadDenials()
+		cl.propagateDenials()
 	}
 	for i, ing := range all {
 		c.Progress.Step("converting Ingresses", i, len(all))
 		c.writeIngress(ing)
 	}
 	for _, ing := range all {
-		ing.report()
+		ing.reportAnnotations()
 	}
-	c.controller.report()
+	c.controller.reportKeys()
 	return nil
 }
 
 func (c *conversion) groupByClass(all []*ingress) {
-	byName := map[string]*class{}
+	byName := map[string]*ingressClass{}
 	for _, ing := range all {
 		if byName[ing.className] == nil {
-			byName[ing.className] = &class{name: ing.className, servers: map[string]*server{}}
+			byName[ing.className] = &ingressClass{name: ing.className, servers: map[string]*server{}}
 			c.classes = append(c.classes, byName[ing.className])
 		}
 		ing.class, ing.controller, ing.inherited = byName[ing.className], c.controller, c.controller.settings
@@ -119,13 +121,13 @@ func (c *conversion) groupByClass(all []*ingress) {
 		}
 		ing.class.ingresses = append(ing.class.ingresses, ing)
 	}
-	slices.SortFunc(c.classes, func(a, b *class) int { return strings.Compare(a.name, b.name) })
+	slices.SortFunc(c.classes, func(a, b *ingressClass) int { return strings.Compare(a.name, b.name) })
 	for _, cl := range c.classes {
 		slices.SortStableFunc(cl.ingresses, compareAge)
 	}
 }
 
-// readAnnotations reads what the annotations of an Ingress ask of its rules.
+// readAnnotations reads the annotations that affect the rules of an Ingress.
 func (c *conversion) readAnnotations(ing *ingress) {
 	if ing.isCanary() {
 		return
@@ -139,7 +141,7 @@ func (c *conversion) readAnnotations(ing *ingress) {
 	c.readTraffic(ing)
 	for _, s := range ing.servers {
 		for _, l := range s.locationsOf[ing] {
-			l.readTarget()
+			l.readRedirectOrRewrite()
 			if _, overflows := s.requestEdits(l).modifier(); overflows {
 				ing.deny("headers", "a filter cannot remove so many, so clients could forge some. Set fewer")
 			}
@@ -147,31 +149,32 @@ func (c *conversion) readAnnotations(ing *ingress) {
 	}
 }
 
-// name returns a name that no other object of the kind has in the output.
-func (c *conversion) name(kind, namespace string, parts ...string) string {
+// uniqueName returns a name that no other output object of the same kind and namespace has.
+func (c *conversion) uniqueName(kind, namespace string, parts ...string) string {
 	base := cmp.Or(convert.Name(parts...), "ingress")
 	key := kind + "/" + namespace + "/"
 	name := base
-	for c.taken[key+name] > 0 {
-		c.taken[key+base]++
-		name = convert.Name(base, strconv.Itoa(c.taken[key+base]))
+	for c.nameCounts[key+name] > 0 {
+		c.nameCounts[key+base]++
+		name = convert.Name(base, strconv.Itoa(c.nameCounts[key+base]))
 	}
-	c.taken[key+name] = 1
+	c.nameCounts[key+name] = 1
 	return name
 }
 
-// once adds an object unless the namespace has one with the same spec, and returns its name.
-func (c *conversion) once(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) string {
+// addOnce adds an object to the output and returns its name. A later call with the same kind, namespace, name and spec
+// reuses that object.
+func (c *conversion) addOnce(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) string {
 	key := kind + "/" + namespace + "/" + name + "/" + fingerprint(spec)
-	if c.shared[key] == "" {
-		c.shared[key] = c.name(kind, namespace, name)
-		from.Add(convert.New(apiVersion, kind, namespace, c.shared[key], spec))
+	if c.sharedNames[key] == "" {
+		c.sharedNames[key] = c.uniqueName(kind, namespace, name)
+		from.Add(convert.New(apiVersion, kind, namespace, c.sharedNames[key], spec))
 	}
-	return c.shared[key]
+	return c.sharedNames[key]
 }
 
-// grant lets a kind of one namespace refer to an object of another.
-func (c *conversion) grant(notes *convert.Notes, fromKind, fromNamespace, kind, namespace, name string) {
+// addGrant adds a ReferenceGrant that lets objects of one kind and namespace refer to an object in another namespace.
+func (c *conversion) addGrant(notes *convert.Notes, fromKind, fromNamespace, kind, namespace, name string) {
 	if fromNamespace == namespace {
 		return
 	}
@@ -179,16 +182,16 @@ func (c *conversion) grant(notes *convert.Notes, fromKind, fromNamespace, kind, 
 	if fromKind == "AccessPolicy" {
 		group = convert.FleetgateGroup
 	}
-	c.once(notes, convert.GatewayAPI, "ReferenceGrant", namespace, name+"-from-"+fromNamespace, Map{
+	c.addOnce(notes, convert.GatewayAPI, "ReferenceGrant", namespace, name+"-from-"+fromNamespace, Map{
 		"from": []Map{{"group": group, "kind": fromKind, "namespace": fromNamespace}},
 		"to":   []Map{{"group": "", "kind": kind, "name": name}}})
 }
 
-// fingerprint returns a text that is equal for equal values. fmt sorts the keys of maps.
+// fingerprint returns a string that is the same for equal values. It relies on fmt sorting the keys of maps.
 func fingerprint(value any) string { return fmt.Sprintf("%#v", value) }
 
-// split returns the items of a list with commas.
-func split(list string) (items []string) {
+// splitList returns the distinct, non-empty items of a comma-separated list.
+func splitList(list string) (items []string) {
 	for item := range strings.SplitSeq(list, ",") {
 		item = strings.TrimSpace(item)
 		if item != "" {
@@ -198,7 +201,7 @@ func split(list string) (items []string) {
 	return distinct(items)
 }
 
-// distinct leaves out repetitions, and keeps the order.
+// distinct returns the items without duplicates, in their original order.
 func distinct[T comparable](all []T) (out []T) {
 	seen := map[T]bool{}
 	for _, item := range all {
@@ -209,8 +212,8 @@ func distinct[T comparable](all []T) (out []T) {
 	return out
 }
 
-// qualified splits NAMESPACE/NAME. A NAME alone is in the given namespace.
-func qualified(ref, namespace string) (_, name string) {
+// splitRef splits NAMESPACE/NAME. For a bare NAME, it returns the given namespace.
+func splitRef(ref, namespace string) (_, name string) {
 	if namespace, name, ok := strings.Cut(ref, "/"); ok {
 		return namespace, name
 	}

@@ -226,7 +226,7 @@ func randomIngress(random *rand.Rand, name string) string {
 	}
 	annotations, rules := "", ""
 	for _, key := range slices.Sorted(maps.Keys(with)) {
-		if annotationsByName[key].converted() {
+		if annotationsByName[key].isConverted() {
 			annotations += fmt.Sprintf("%s%s: %q, ", annotationPrefix, key, with[key])
 		}
 	}

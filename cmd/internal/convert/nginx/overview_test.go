@@ -12,12 +12,12 @@ import (
 
 func overviewOf(t *testing.T, text string) []string {
 	var out strings.Builder
-	if err := converted(t, text, nil).WriteOverview(&out, convert.Screen); err != nil {
+	if err := converted(t, text, nil).WriteOverview(&out, convert.ScreenRows); err != nil {
 		t.Fatal(err)
 	}
 	rows := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
 	for _, row := range rows {
-		if len(row) > 120 || len(rows) > convert.Screen {
+		if len(row) > 120 || len(rows) > convert.ScreenRows {
 			t.Fatalf("the overview does not fit on a screen:\n%s", &out)
 		}
 	}

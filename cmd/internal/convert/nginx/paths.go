@@ -11,32 +11,33 @@ import (
 
 func pathMatch(kind, value string) Map { return Map{"type": kind, "value": value} }
 
-// plainPath matches what the Gateway API accepts as Exact and PathPrefix, or a little less.
+// plainPath matches paths that the Gateway API accepts in Exact and PathPrefix matches. It is slightly stricter than
+// the API.
 var plainPath = regexp.MustCompile(`^(/(\.?[-A-Za-z0-9_~!$&'()*+,;=:@][-A-Za-z0-9._~!$&'()*+,;=:@]*))*/?$`)
 
-// escaped returns a path as clients send it. nginx compares decoded paths.
-func escaped(path string) string {
+// escapePath percent-encodes a path as clients send it. nginx compares decoded paths.
+func escapePath(path string) string {
 	if plainPath.MatchString(path) {
 		return path
 	}
 	return (&url.URL{Path: path}).EscapedPath()
 }
 
-// orderLocations gives each location a match, so that Fleetgate tries them in the order of nginx: the longest first,
-// but after the expressions of snippets.
+// orderLocations gives each location a match, so that Fleetgate tries the locations in the same order as nginx: first
+// the regular expressions from snippets, then the other paths from longest to shortest.
 func (s *server) orderLocations() {
 	slices.SortStableFunc(s.locations, func(a, b *location) int {
 		switch {
-		case a.first && b.first:
+		case a.triedFirst && b.triedFirst:
 			return 0
-		case a.first:
+		case a.triedFirst:
 			return -1
-		case b.first:
+		case b.triedFirst:
 			return 1
 		}
 		return cmp.Or(cmp.Compare(len(b.path), len(a.path)), strings.Compare(b.path, a.path))
 	})
-	// Expressions are tried before all prefixes, so one path that needs an expression takes the others along.
+	// Fleetgate tries regular expressions before all prefixes. If one prefix needs an expression, all prefixes do.
 	textual := slices.ContainsFunc(s.locations, func(l *location) bool {
 		return !l.exact && (l.inSnippet || !strings.HasSuffix(l.path, "/") || !plainPath.MatchString(l.path))
 	})
@@ -53,63 +54,64 @@ func (s *server) orderLocations() {
 
 func (s *server) matchOf(l *location, textual bool) Map {
 	switch {
-	case l.path == "/" && (!l.exact || s.regex):
+	case l.path == "/" && (!l.exact || s.usesRegex):
 		return pathMatch("PathPrefix", "/")
-	case s.regex:
-		return s.expressionOf(l)
+	case s.usesRegex:
+		return s.regexMatchOf(l)
 	case l.exact && !plainPath.MatchString(l.path):
-		return pathMatch("RegularExpression", regexp.QuoteMeta(escaped(l.path)))
-	case l.exact && !textual && s.partner(l) != nil:
+		return pathMatch("RegularExpression", regexp.QuoteMeta(escapePath(l.path)))
+	case l.exact && !textual && s.prefixSibling(l) != nil:
 		return nil
 	case l.exact:
 		return pathMatch("Exact", l.path)
 	}
 	bare := strings.TrimSuffix(l.path, "/")
 	_, taken := s.byKey[locationKey{path: bare}]
-	// nginx redirects the bare path, so that must not fall to a route that is open.
-	redirects := strings.HasSuffix(l.written, "/") && !taken && !l.inSnippet
+	// nginx redirects the path without the trailing slash, so that path must not fall through to an unprotected route.
+	redirects := strings.HasSuffix(l.originalPath, "/") && !taken && !l.inSnippet
 	if redirects {
-		l.ingress.notes.Different("path "+s.host+l.written, "it also serves "+bare+", which nginx redirects to it")
+		l.ingress.notes.Different("path "+s.host+l.originalPath, "it also serves "+bare+", which nginx redirects to it")
 	}
 	switch {
 	case textual && redirects:
-		return pathMatch("RegularExpression", regexp.QuoteMeta(escaped(bare))+"(/.*)?")
+		return pathMatch("RegularExpression", regexp.QuoteMeta(escapePath(bare))+"(/.*)?")
 	case textual:
-		return pathMatch("RegularExpression", regexp.QuoteMeta(escaped(l.path))+".*")
+		return pathMatch("RegularExpression", regexp.QuoteMeta(escapePath(l.path))+".*")
 	}
 	return pathMatch("PathPrefix", bare)
 }
 
-// expressionOf returns the match for nginx's `location ~* "^PATH"`.
-func (s *server) expressionOf(l *location) Map {
-	where := "path " + s.host + l.written
-	if !l.ingress.own("use-regex") && !l.ingress.own("rewrite-target") {
-		l.ingress.notes.Record(where, verdicts[exact],
+// regexMatchOf returns the path match that is equivalent to nginx's `location ~* "^PATH"`.
+func (s *server) regexMatchOf(l *location) Map {
+	where := "path " + s.host + l.originalPath
+	if !l.ingress.isSet("use-regex") && !l.ingress.isSet("rewrite-target") {
+		l.ingress.notes.Record(where, verdictBySupport[exact],
 			"it is a regular expression, as another Ingress of the host demands")
 	}
-	pattern, ok := expression(l.path)
+	pattern, ok := wholePathPattern(l.path)
 	if !ok {
 		l.ingress.deny(where, "RE2 cannot read this expression. Write one without lookaheads and back references; "+
 			"until then, the match covers all that begins like it")
-		pattern = "(?i)" + regexp.QuoteMeta(escaped(literalPrefix(l.path))) + ".*"
+		pattern = "(?i)" + regexp.QuoteMeta(escapePath(literalPrefix(l.path))) + ".*"
 	}
 	return pathMatch("RegularExpression", pattern)
 }
 
-// expression returns a pattern for the whole path that matches if PCRE finds "^"+path in it, ignoring case.
-func expression(path string) (_ string, ok bool) {
+// wholePathPattern converts an nginx location pattern, which is anchored at the start and ignores case, to an RE2
+// pattern that matches the whole request path.
+func wholePathPattern(path string) (_ string, ok bool) {
 	path = strings.ReplaceAll(strings.TrimPrefix(path, "^"), " ", "%20")
 	if _, err := regexp.Compile(path); err != nil || strings.ContainsFunc(path, func(r rune) bool { return r > '~' }) {
 		return "", false
 	}
-	if branches := alternatives(path); len(branches) > 1 { // the anchor binds only the first
+	if branches := splitAlternatives(path); len(branches) > 1 { // the ^ anchors only the first alternative
 		return "(?i)(?:" + strings.Join(branches, "|.*") + ").*", true
 	}
 	return "(?i)" + path + ".*", true
 }
 
-// alternatives splits an expression at each | outside of groups and classes.
-func alternatives(pattern string) (branches []string) {
+// splitAlternatives splits a regular expression at each | that is outside groups and character classes.
+func splitAlternatives(pattern string) (branches []string) {
 	depth, begin, inClass := 0, 0, false
 	for i := 0; i < len(pattern); i++ {
 		switch c := pattern[i]; {
@@ -129,12 +131,13 @@ func alternatives(pattern string) (branches []string) {
 	return append(branches, pattern[begin:])
 }
 
-// literalPrefix returns a text with which all matches of an expression begin, even if RE2 cannot read it.
+// literalPrefix returns a string with which every match of a regular expression begins. It works even if RE2 cannot
+// parse the expression.
 func literalPrefix(pattern string) string {
 	pattern = strings.TrimPrefix(pattern, "^")
 	end := strings.IndexAny(pattern, `\.+*?()[]{}^$`)
 	switch {
-	case len(alternatives(pattern)) > 1:
+	case len(splitAlternatives(pattern)) > 1:
 		return ""
 	case end < 0:
 		return pattern
@@ -144,8 +147,8 @@ func literalPrefix(pattern string) string {
 	return pattern[:end]
 }
 
-// padExpressions lengthens expressions with empty groups where their order needs it. Fleetgate tries the longest
-// expression first, and decides ties between routes by their age.
+// padExpressions appends empty groups to regular expressions where that is needed to keep their order. Fleetgate tries
+// the longest expression first, and breaks ties between routes by age.
 func (s *server) padExpressions() {
 	var next *location
 	for _, l := range slices.Backward(s.locations) {
@@ -154,7 +157,7 @@ func (s *server) padExpressions() {
 		}
 		if next != nil {
 			pattern, need := l.match["value"].(string), len(next.match["value"].(string))
-			if l.first || l.ingress != next.ingress && s.mayOverlap(l, next) {
+			if l.triedFirst || l.ingress != next.ingress && s.mayOverlap(l, next) {
 				need++
 			}
 			l.match["value"] = pattern + strings.Repeat("(?:)", max(0, need-len(pattern)+3)/4)
@@ -165,7 +168,7 @@ func (s *server) padExpressions() {
 
 func (s *server) mayOverlap(a, b *location) bool {
 	x, y := a.path, b.path
-	if s.regex {
+	if s.usesRegex {
 		x, y = strings.ToLower(literalPrefix(x)), strings.ToLower(literalPrefix(y))
 	}
 	return strings.HasPrefix(x, y) || strings.HasPrefix(y, x)
@@ -173,21 +176,21 @@ func (s *server) mayOverlap(a, b *location) bool {
 
 var (
 	groupRef = regexp.MustCompile(`\$([1-9])`)
-	// newPath matches the paths that filters can write, with ${N} for groups.
-	newPath = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@]|%[0-9A-Fa-f]{2}|\$\{[1-9]\})*$`)
+	// validReplacement matches the replacement paths that filters support, with ${N} for capture groups.
+	validReplacement = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@]|%[0-9A-Fa-f]{2}|\$\{[1-9]\})*$`)
 )
 
-// replacePath converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns either a fixed path, or
-// a RouteFilter.
+// replacePath converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a fixed path, or a
+// RouteFilter if the target uses capture groups.
 func replacePath(path, target string) (fixed string, byGroups *filter, ok bool) {
-	pattern, ok := expression(path)
+	pattern, ok := wholePathPattern(path)
 	compiled, err := regexp.Compile(pattern)
 	if !ok || err != nil {
 		return "", nil, false
 	}
 	target = groupRef.ReplaceAllStringFunc(target, func(ref string) string {
 		if n, _ := strconv.Atoi(ref[1:]); n > compiled.NumSubexp() {
-			return "" // as in nginx
+			return "" // as in nginx, a missing group is empty
 		}
 		return "${" + ref[1:] + "}"
 	})
@@ -195,7 +198,7 @@ func replacePath(path, target string) (fixed string, byGroups *filter, ok bool) 
 		pattern, target = moveSlashOutOfGroup(pattern, target)
 	}
 	switch {
-	case !newPath.MatchString(target):
+	case !validReplacement.MatchString(target):
 		return "", nil, false
 	case !strings.Contains(target, "$"):
 		return target, nil, true
@@ -203,10 +206,11 @@ func replacePath(path, target string) (fixed string, byGroups *filter, ok bool) 
 	return "", new(regexRewrite("rewrite", pattern, target)), true
 }
 
-// slashGroup matches an expression whose only group begins with a slash, and takes the rest of the path.
+// slashGroup matches a regular expression whose only group begins with a slash and captures the rest of the path.
 var slashGroup = regexp.MustCompile(`^(\(\?i\)[^()]*)\(/(\??)(\.[*+])\)\$?\.\*$`)
 
-// moveSlashOutOfGroup makes a target begin with a slash, as a RouteFilter demands, if its group does.
+// moveSlashOutOfGroup moves the leading slash of a pattern's capture group to the start of the target. A RouteFilter
+// requires the target to begin with a slash.
 func moveSlashOutOfGroup(pattern, target string) (_, _ string) {
 	if m := slashGroup.FindStringSubmatch(pattern); m != nil {
 		return m[1] + "/" + m[2] + "(" + m[3] + ")", "/" + target

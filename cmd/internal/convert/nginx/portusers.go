@@ -19,19 +19,19 @@ type servicePort struct {
 	number             int32
 }
 
-// portUsers names, for each port, something that connects to it without a PROXY header. That header is a setting of
-// the port in Fleetgate, and of one stream in nginx.
+// portUsers maps each Service port to the name of one user that connects to it without a PROXY header. Fleetgate
+// configures that header per port, whereas nginx configures it per stream.
 type portUsers map[servicePort]string
 
 func (s *stream) port() servicePort {
-	return servicePort{s.backend.Namespace, s.backend.Service, s.number}
+	return servicePort{s.backend.Namespace, s.backend.Service, s.backendPort}
 }
 
 func (c *conversion) findPortUsers(all []*ingress, streams []*stream) portUsers {
 	users, k := portUsers{}, c.controller
 	for _, s := range streams {
-		if s.protocol == corev1.ProtocolTCP && !s.sendsProxy {
-			users[s.port()] = fmt.Sprint("the entry ", s.target)
+		if s.protocol == corev1.ProtocolTCP && !s.sendsProxyHeader {
+			users[s.port()] = fmt.Sprint("the entry ", s.listenPort)
 		}
 	}
 	if to := k.defaultService; to != nil {
@@ -40,7 +40,7 @@ func (c *conversion) findPortUsers(all []*ingress, streams []*stream) portUsers 
 	for _, ing := range all {
 		urls := []string{ing.values["auth-url"], ing.values["mirror-target"], k.values["global-auth-url"]}
 		for _, b := range ing.backends() {
-			spec, port := c.service(ing.namespace, b)
+			spec, port := c.lookupService(ing.namespace, b)
 			number := cmp.Or(port.Port, b.Port.Number)
 			users[servicePort{ing.namespace, b.Name, number}] = ing.object.String()
 			if spec.Type == corev1.ServiceTypeExternalName {
@@ -48,7 +48,7 @@ func (c *conversion) findPortUsers(all []*ingress, streams []*stream) portUsers 
 			}
 		}
 		for _, text := range urls {
-			if port, ok := portAt(text, ing.namespace); ok {
+			if port, ok := servicePortOfURL(text, ing.namespace); ok {
 				users[port] = ing.object.String()
 			}
 		}
@@ -71,14 +71,14 @@ func (ing *ingress) backends() (all []*networkingv1.IngressServiceBackend) {
 	return all
 }
 
-// portAt returns the port of a Service that a URL of nginx may name.
-func portAt(text, namespace string) (_ servicePort, ok bool) {
+// servicePortOfURL returns the Service port that a URL in an nginx setting may refer to.
+func servicePortOfURL(text, namespace string) (_ servicePort, ok bool) {
 	text, _, _ = strings.Cut(text, "$")
 	u, err := url.Parse(text)
 	if err != nil {
 		return servicePort{}, false
 	}
-	m := clusterName.FindStringSubmatch(strings.TrimSuffix(strings.ToLower(u.Hostname()), "."))
+	m := serviceDNSName.FindStringSubmatch(strings.TrimSuffix(strings.ToLower(u.Hostname()), "."))
 	if m == nil {
 		return servicePort{}, false
 	}
@@ -86,9 +86,9 @@ func portAt(text, namespace string) (_ servicePort, ok bool) {
 	return servicePort{cmp.Or(m[2], namespace), m[1], int32(number)}, true
 }
 
-// conflict says why a stream cannot send its PROXY header, or returns "".
-func (users portUsers) conflict(s *stream) string {
-	if user := users[s.port()]; user != "" && s.sendsProxy {
+// proxyHeaderConflict returns the reason why a stream cannot send its PROXY header, or "".
+func (users portUsers) proxyHeaderConflict(s *stream) string {
+	if user := users[s.port()]; user != "" && s.sendsProxyHeader {
 		return user + " uses its port without the PROXY header, which all routes to a port get or none. Give it a " +
 			"Service of its own"
 	}

@@ -9,19 +9,20 @@ import (
 	"strings"
 )
 
-// filter is a filter of a rule: one of the Gateway API, or a RouteFilter that is created when a rule names it.
+// filter is a filter of a route rule. It is either a standard Gateway API filter, or a RouteFilter that is created when
+// a rule first uses it.
 type filter struct {
 	standard Map
-	suffix   string // suffix of the RouteFilter's name
-	spec     Map    // spec of the RouteFilter
-	response edits  // headers of the answer that it gives
+	suffix   string      // suffix of the RouteFilter's name
+	spec     Map         // spec of the RouteFilter
+	response headerEdits // headers of the filter's direct response
 }
 
-func standard(kind, field string, settings Map) filter {
+func standardFilter(kind, field string, settings Map) filter {
 	return filter{standard: Map{"type": kind, field: settings}}
 }
 
-func respond(suffix string, status int) filter {
+func directResponse(suffix string, status int) filter {
 	return filter{suffix: suffix, spec: Map{"directResponse": Map{"status": status}}}
 }
 
@@ -29,21 +30,21 @@ func regexRewrite(suffix, pattern, replacement string) filter {
 	return filter{suffix: suffix, spec: Map{"regexRewrite": Map{"pattern": pattern, "replacement": replacement}}}
 }
 
-func redirect(to Map) filter { return standard("RequestRedirect", "requestRedirect", to) }
+func redirectFilter(to Map) filter { return standardFilter("RequestRedirect", "requestRedirect", to) }
 
-func fullPath(path string) Map { return Map{"type": "ReplaceFullPath", "replaceFullPath": path} }
+func replaceFullPath(path string) Map { return Map{"type": "ReplaceFullPath", "replaceFullPath": path} }
 
 var redirectCodes = []int{301, 302, 303, 307, 308}
 
-// readTarget reads whether a location redirects or rewrites. Both keep requests from paths of the backend, so they deny
-// if they cannot be converted.
-func (l *location) readTarget() {
+// readRedirectOrRewrite reads the redirect or the rewrite of a location. Both keep requests away from some paths of the
+// backend, so the Ingress fails closed if they cannot be converted.
+func (l *location) readRedirectOrRewrite() {
 	ing := l.ingress
-	if l.backend == nil || l.answer != nil || l.rewrite != nil {
+	if l.backend == nil || l.localReply != nil || l.rewrite != nil {
 		return
 	}
-	l.answer = ing.snippetAnswer()
-	if l.answer != nil || l.fallback && len(ing.spec.Rules) == 0 {
+	l.localReply = ing.snippetReply()
+	if l.localReply != nil || l.isFallback && len(ing.spec.Rules) == 0 {
 		return
 	}
 	for _, r := range []struct {
@@ -55,14 +56,14 @@ func (l *location) readTarget() {
 			if code < 300 || code > r.highest {
 				code = r.code
 			}
-			l.answer = redirectTo(target, code, "")
-			if l.answer == nil {
+			l.localReply = redirectTo(target, code, "")
+			if l.localReply == nil {
 				ing.deny(r.key, "only $scheme, $host and a final $request_uri are converted. Write a RequestRedirect")
 			}
 			return
 		}
 	}
-	if target := ing.text("rewrite-target"); target != "" && target != l.written && !l.readRewrite(target) &&
+	if target := ing.text("rewrite-target"); target != "" && target != l.originalPath && !l.readRewrite(target) &&
 		!ing.controller.isDefaultService(l.backend) {
 		ing.deny("rewrite-target", "the target must be a path or a URL without a query, and with no variables but "+
 			"groups. Write a RouteFilter")
@@ -72,22 +73,24 @@ func (l *location) readTarget() {
 func (l *location) readRewrite(target string) (ok bool) {
 	if strings.HasPrefix(target, "http://") || strings.HasPrefix(target, "https://") ||
 		strings.HasPrefix(target, "$scheme") {
-		l.answer = redirectTo(target, 302, l.path)
-		return l.answer != nil
+		l.localReply = redirectTo(target, 302, l.path)
+		return l.localReply != nil
 	}
 	fixed, byGroups, ok := replacePath(l.path, target)
 	switch {
 	case byGroups != nil:
 		l.rewrite = []filter{*byGroups}
 	case ok:
-		l.rewrite = []filter{standard("URLRewrite", "urlRewrite", Map{"path": fullPath(fixed)})}
+		l.rewrite = []filter{standardFilter("URLRewrite", "urlRewrite", Map{"path": replaceFullPath(fixed)})}
 	}
 	return ok
 }
 
-// redirectTo returns the filters that redirect to a URL of nginx, or nil. Its groups are those of the path groupsOf.
+// redirectTo returns the filters that redirect to an nginx URL, or nil if the URL cannot be converted. References such
+// as $1 in the URL refer to the capture groups of the path pattern groupsOf.
 func redirectTo(target string, code int, groupsOf string) []filter {
-	if fixedValue.MatchString(target) && (strings.ContainsAny(target, "?#") || !slices.Contains(redirectCodes, code)) {
+	if literalValue.MatchString(target) &&
+		(strings.ContainsAny(target, "?#") || !slices.Contains(redirectCodes, code)) {
 		return fixedRedirect(target, code)
 	}
 	rest, keepsPath := strings.CutSuffix(target, "$request_uri")
@@ -98,31 +101,33 @@ func redirectTo(target string, code int, groupsOf string) []filter {
 	to["statusCode"] = code
 	switch {
 	case keepsPath && strings.Trim(path, "/") == "":
-		return []filter{redirect(to)}
-	case keepsPath && newPath.MatchString(path):
-		return []filter{redirect(to), regexRewrite("redirect", "/(.*)", strings.TrimSuffix(path, "/")+"/${1}")}
+		return []filter{redirectFilter(to)}
+	case keepsPath && validReplacement.MatchString(path):
+		return []filter{redirectFilter(to), regexRewrite("redirect", "/(.*)", strings.TrimSuffix(path, "/")+"/${1}")}
 	case keepsPath, groupsOf == "" && strings.Contains(path, "$"):
 		return nil
 	}
 	fixed, byGroups, ok := replacePath(groupsOf, cmp.Or(path, "/"))
 	switch {
 	case byGroups != nil:
-		return []filter{redirect(to), *byGroups}
+		return []filter{redirectFilter(to), *byGroups}
 	case ok:
-		to["path"] = fullPath(fixed)
-		return []filter{redirect(to)}
+		to["path"] = replaceFullPath(fixed)
+		return []filter{redirectFilter(to)}
 	}
 	return nil
 }
 
-// fixedRedirect sends a Location as it is written, which RequestRedirect cannot do for a query or a fragment.
+// fixedRedirect returns a direct response with a verbatim Location header. RequestRedirect cannot set a query or a
+// fragment.
 func fixedRedirect(location string, code int) []filter {
-	f := respond("redirect", code)
-	f.response = edits{setHeader("Location", location)}
+	f := directResponse("redirect", code)
+	f.response = headerEdits{setHeader("Location", location)}
 	return []filter{f}
 }
 
-// redirectOrigin returns the fields of a RequestRedirect for the scheme, host and port of a URL, and its path.
+// redirectOrigin returns the RequestRedirect fields for the scheme, host and port of a URL. It also returns the URL's
+// path.
 func redirectOrigin(target string) (to Map, path string, ok bool) {
 	to = Map{}
 	scheme, rest, absolute := strings.Cut(target, "://")
@@ -140,46 +145,46 @@ func redirectOrigin(target string) (to Map, path string, ok bool) {
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil && port > 0 {
 		to["port"] = port
 	}
-	if !isOwnHost(u.Hostname()) {
+	if !isHostVariable(u.Hostname()) {
 		to["hostname"] = u.Hostname()
 	}
 	return to, path, slices.Contains([]string{"http", "https", "$scheme"}, scheme) &&
-		(isOwnHost(u.Hostname()) || validHost(u.Hostname()) || net.ParseIP(u.Hostname()).To4() != nil)
+		(isHostVariable(u.Hostname()) || validHost(u.Hostname()) || net.ParseIP(u.Hostname()).To4() != nil)
 }
 
-// isOwnHost reports whether a text is a variable for the host of the request.
-func isOwnHost(host string) bool {
+// isHostVariable reports whether host is an nginx variable that stands for the request's host.
+func isHostVariable(host string) bool {
 	return slices.Contains([]string{"$host", "$http_host", "$best_http_host", "$server_name"}, host)
 }
 
-// addAppRoot redirects "/", before any location is tried.
+// addAppRoot adds the app-root redirect for "/", which nginx applies before it tries any location.
 func (s *server) addAppRoot() {
-	ing := s.first("app-root")
+	ing := s.oldestWith("app-root")
 	if ing == nil {
 		return
 	}
 	root := ing.text("app-root")
 	if !strings.HasPrefix(root, "/") {
-		ing.invalid("app-root", "a path")
+		ing.markInvalid("app-root", "a path")
 		return
 	}
-	l := &location{locationKey: locationKey{"/", true}, ingress: ing, written: "/", match: pathMatch("Exact", "/"),
-		answer: redirectTo(root, 302, "")}
-	if l.answer == nil {
-		ing.lose("app-root", "it has a variable. Write a RequestRedirect")
+	l := &location{locationKey: locationKey{"/", true}, ingress: ing, originalPath: "/", match: pathMatch("Exact", "/"),
+		localReply: redirectTo(root, 302, "")}
+	if l.localReply == nil {
+		ing.markLost("app-root", "it has a variable. Write a RequestRedirect")
 		return
 	}
-	if !s.regex {
+	if !s.usesRegex {
 		s.locations = slices.DeleteFunc(s.locations,
 			func(other *location) bool { return other.locationKey == l.locationKey })
 	}
 	s.locations = append(s.locations, l)
 }
 
-// addWWW adds the server that redirects from the host with or without "www.".
-func (cl *class) addWWW(s *server) {
-	ing := s.first("from-to-www-redirect")
-	if ing == nil || s.main != s || !ing.flag("from-to-www-redirect", false) || s.host == "" || s.host[0] == '*' {
+// addWWWRedirect adds a server that redirects to s from the same host with "www." added or removed.
+func (cl *ingressClass) addWWWRedirect(s *server) {
+	ing := s.oldestWith("from-to-www-redirect")
+	if ing == nil || s.primary != s || !ing.boolean("from-to-www-redirect", false) || s.host == "" || s.host[0] == '*' {
 		return
 	}
 	host, cut := strings.CutPrefix(s.host, "www.")
@@ -187,13 +192,14 @@ func (cl *class) addWWW(s *server) {
 		host = "www." + host
 	}
 	if cl.servers[host] != nil {
-		ing.ignore("from-to-www-redirect", "an Ingress serves "+host)
+		ing.markNoEffect("from-to-www-redirect", "an Ingress serves "+host)
 		return
 	}
-	from := cl.server(host, ing)
-	l := &location{locationKey: locationKey{path: "/"}, ingress: ing, written: "/", match: pathMatch("PathPrefix", "/"),
-		answer: []filter{redirect(Map{"hostname": s.host, "statusCode": redirectCode(ing.inherited)})}}
-	from.main, from.byKey[l.locationKey], from.locationsOf[ing] = s, l, []*location{l}
+	from := cl.ensureServer(host, ing)
+	l := &location{locationKey: locationKey{path: "/"}, ingress: ing, originalPath: "/",
+		match:      pathMatch("PathPrefix", "/"),
+		localReply: []filter{redirectFilter(Map{"hostname": s.host, "statusCode": redirectCode(ing.inherited)})}}
+	from.primary, from.byKey[l.locationKey], from.locationsOf[ing] = s, l, []*location{l}
 	from.onlyRedirects = true
 }
 
@@ -204,23 +210,25 @@ func redirectCode(configMap *settings) int {
 	return 308
 }
 
-// toHTTPS returns the filters that redirect a location from HTTP to HTTPS, or nil if it is served on both.
-func (s *server) toHTTPS(l *location) []filter {
+// httpsRedirect returns the filters that redirect a location from HTTP to HTTPS, or nil if it is served on both.
+func (s *server) httpsRedirect(l *location) []filter {
 	ing := l.ingress
-	wanted, forced := ing.flag("ssl-redirect", true), ing.flag("force-ssl-redirect", false)
+	wanted, forced := ing.boolean("ssl-redirect", true), ing.boolean("force-ssl-redirect", false)
 	exempt := ing.inherited.exemptPaths("no-tls-redirect-locations")
 	switch {
 	case s.onlyRedirects:
 		return nil
-	case s.clients.secret != "" || s.passthrough != nil: // HTTP would get past the certificate, or reach a TLS port
-	case l.answer != nil && (l.backend != nil || !l.fallback): // nginx gives such answers before it looks at the scheme
+	case s.clientTLS.secret != "" || s.passthrough != nil:
+		// HTTP would bypass the client certificate check, or reach a TLS port
+	case l.localReply != nil && (l.backend != nil || !l.isFallback):
+		// nginx sends these replies before it checks the scheme.
 		return nil
-	case !forced && (!wanted || !s.secured),
+	case !forced && (!wanted || !s.coveredByTLS),
 		slices.ContainsFunc(exempt, func(prefix string) bool { return strings.HasPrefix(l.path, prefix) }):
 		return nil
 	}
-	filters := []filter{redirect(Map{"scheme": "https", "statusCode": redirectCode(ing.inherited)})}
-	if !ing.flag("preserve-trailing-slash", true) {
+	filters := []filter{redirectFilter(Map{"scheme": "https", "statusCode": redirectCode(ing.inherited)})}
+	if !ing.boolean("preserve-trailing-slash", true) {
 		filters = append(filters, regexRewrite("no-trailing-slash", "/(.*)/$", "/${1}"))
 	}
 	return filters

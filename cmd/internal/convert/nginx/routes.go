@@ -8,23 +8,23 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// draft is the rules of some hostnames, which may need several routes.
-type draft struct {
-	kind, suffix string
-	parents      []Map
-	hostnames    []string // nil = all others
-	rules        [][]Map  // the rules of each route
-	unpublished  bool     // external-dns must skip it, since another route has the host's target
-	forwards     bool     // the Ingress's TrafficPolicy concerns it
+// routeDraft holds the rules for a set of hostnames. The rules may need several routes.
+type routeDraft struct {
+	kind, suffix  string
+	parents       []Map
+	hostnames     []string // nil matches all other hosts
+	rules         [][]Map  // the rules of each route
+	hiddenFromDNS bool     // external-dns must skip the routes, because another route has the host's target
+	hasBackends   bool     // some rule forwards requests, so the TrafficPolicy of the Ingress applies
 }
 
-// drafts joins the hosts of an Ingress that have the same parents and rules.
-type drafts struct {
-	all   []*draft
-	byKey map[string]*draft
+// routeDrafts collects the drafts of an Ingress. Hosts with the same parents and rules share a draft.
+type routeDrafts struct {
+	all   []*routeDraft
+	byKey map[string]*routeDraft
 }
 
-func (d *drafts) add(host string, one draft) {
+func (d *routeDrafts) add(host string, one routeDraft) {
 	if len(one.rules) == 0 {
 		return
 	}
@@ -52,34 +52,34 @@ func (c *conversion) writeIngress(ing *ingress) {
 		s.checkPassthrough(ing)
 	}
 	if len(ing.denials) > 0 {
-		ing.denyName = c.name("AccessPolicy", ing.namespace, ing.name, "review")
+		ing.denyPolicyName = c.uniqueName("AccessPolicy", ing.namespace, ing.name, "review")
 		if !slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthrough == ing }) ||
 			slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthrough == nil }) {
-			ing.notes.Deny(ing.namespace, ing.denyName, ing.whyDenied())
+			ing.notes.Deny(ing.namespace, ing.denyPolicyName, ing.whyDenied())
 		}
 	}
 	ing.writeListenerSets()
-	d := &drafts{byKey: map[string]*draft{}}
+	d := &routeDrafts{byKey: map[string]*routeDraft{}}
 	for _, s := range ing.servers {
 		c.draftHost(ing, s, d)
 	}
 	c.writeRoutes(ing, d.all)
 	ing.notes.Exact("spec.rules")
-	ing.reportTools()
+	ing.reportToolAnnotations()
 }
 
-// draftHost drafts the routes of an Ingress for one host. If both schemes get the same, one route serves them.
-func (c *conversion) draftHost(ing *ingress, s *server, d *drafts) {
-	http := draft{parents: s.gateway.plainParents(ing)}
+// draftHost drafts the routes of an Ingress for one host. If HTTP and HTTPS have the same rules, one route serves both.
+func (c *conversion) draftHost(ing *ingress, s *server, d *routeDrafts) {
+	http := routeDraft{parents: s.gateway.httpParentRefs(ing)}
 	if s.http != nil {
-		http.parents = []Map{s.http.parent(ing)}
+		http.parents = []Map{s.http.parentRef(ing)}
 	}
 	var served, plain []rule
 	for _, l := range s.locationsOf[ing] {
 		if s.passthrough == nil && s.https != nil {
 			served = append(served, c.rulesOf(s, l, nil, true)...)
 		}
-		plain = append(plain, c.plainRules(s, l)...)
+		plain = append(plain, c.plaintextRules(s, l)...)
 	}
 	switch {
 	case s.passthrough == ing:
@@ -88,50 +88,50 @@ func (c *conversion) draftHost(ing *ingress, s *server, d *drafts) {
 	case s.https == nil || s.passthrough != nil:
 		d.addRules(s.host, http, plain)
 	case s.http != nil || !slices.EqualFunc(served, plain, sameRule):
-		d.addRules(s.host, draft{parents: []Map{s.https.parent(ing)}, unpublished: s.http != nil}, served)
-		d.addRules(s.host, draft{parents: http.parents, suffix: "http"}, plain)
+		d.addRules(s.host, routeDraft{parents: []Map{s.https.parentRef(ing)}, hiddenFromDNS: s.http != nil}, served)
+		d.addRules(s.host, routeDraft{parents: http.parents, suffix: "http"}, plain)
 	default:
-		d.addRules(s.host, draft{parents: append(http.parents, s.https.parent(ing))}, served)
+		d.addRules(s.host, routeDraft{parents: append(http.parents, s.https.parentRef(ing))}, served)
 	}
 }
 
-// plainRules returns the rules of a location for the listeners without TLS.
-func (c *conversion) plainRules(s *server, l *location) (out []rule) {
-	filters := s.toHTTPS(l)
+// plaintextRules returns the rules of a location for the listeners without TLS.
+func (c *conversion) plaintextRules(s *server, l *location) (out []rule) {
+	filters := s.httpsRedirect(l)
 	if filters == nil {
 		return c.rulesOf(s, l, nil, false)
 	}
-	if c.controller.learnsScheme() && s.passthrough == nil && s.clients.secret == "" {
+	if c.controller.canInferHTTPS() && s.passthrough == nil && s.clientTLS.secret == "" {
 		out = c.rulesOf(s, l, headerIs("X-Forwarded-Proto", "https"), false)
 	}
-	filters = answerWith(filters, s.responseEdits(l, false))
-	return append(out, rule{at: l, action: Map{"filters": c.filters(l.ingress, filters)}})
+	filters = withReplyHeaders(filters, s.responseEdits(l, false))
+	return append(out, rule{location: l, action: Map{"filters": c.ruleFilters(l.ingress, filters)}})
 }
 
 func sameRule(a, b rule) bool {
-	return a.at == b.at && a.method == b.method && reflect.DeepEqual(a.headers, b.headers) &&
+	return a.location == b.location && a.method == b.method && reflect.DeepEqual(a.headers, b.headers) &&
 		reflect.DeepEqual(a.action, b.action)
 }
 
-// addRules puts the rules that forward gRPC into a GRPCRoute, and all others into an HTTPRoute.
-func (d *drafts) addRules(host string, one draft, rules []rule) {
+// addRules puts the rules that forward gRPC into a GRPCRoute, and all other rules into an HTTPRoute.
+func (d *routeDrafts) addRules(host string, one routeDraft, rules []rule) {
 	byKind, forwards := map[string][]rule{}, map[string]bool{}
 	for _, r := range rules {
 		kind := "HTTPRoute"
 		if r.action["backendRefs"] != nil {
-			kind = r.at.ingress.routeKind()
+			kind = r.location.ingress.routeKind()
 			forwards[kind] = true
 		}
 		byKind[kind] = append(byKind[kind], r)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
-		one.kind, one.rules, one.forwards = kind, pack(kind, byKind[kind]), forwards[kind]
+		one.kind, one.rules, one.hasBackends = kind, packRules(kind, byKind[kind]), forwards[kind]
 		d.add(host, one)
 	}
 }
 
-// checkPassthrough denies a passthrough on a host with restrictions. They apply if the controller lacks the flag for
-// passthrough, and a stream cannot have them.
+// checkPassthrough makes TLS passthrough fail closed on a host with access restrictions. ingress-nginx enforces the
+// restrictions if it runs without --enable-ssl-passthrough, but a TLSRoute cannot enforce them.
 func (s *server) checkPassthrough(ing *ingress) {
 	if s.passthrough != ing {
 		return
@@ -141,8 +141,8 @@ func (s *server) checkPassthrough(ing *ingress) {
 			"block-referers. Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {
-		if len(other.denials) > 0 || len(other.access.logins) > 0 || s.clients.secret != "" || s.answersBySnippet() ||
-			other != ing && other.access.addresses != nil {
+		if len(other.denials) > 0 || len(other.access.authMethods) > 0 || s.clientTLS.secret != "" ||
+			s.hasSnippetReply() || other != ing && other.access.addresses != nil {
 			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but a stream passes no login, and "+
 				"has no paths. Remove one or the other")
 			return
@@ -150,71 +150,72 @@ func (s *server) checkPassthrough(ing *ingress) {
 	}
 }
 
-func (c *conversion) draftPassthrough(ing *ingress, s *server, d *drafts) {
+func (c *conversion) draftPassthrough(ing *ingress, s *server, d *routeDrafts) {
 	backend := s.byKey[locationKey{path: "/"}].backend
-	_, port := c.service(ing.namespace, backend)
+	_, port := c.lookupService(ing.namespace, backend)
 	if port.Port == 0 && backend.Port.Number == 0 {
-		ing.lose("Service "+backend.Name, "routes name ports by number. Add the Service to the input")
+		ing.markLost("Service "+backend.Name, "routes name ports by number. Add the Service to the input")
 		return
 	}
 	if port.Port == 0 {
 		port.Port = backend.Port.Number
 	}
-	d.add(s.host, draft{kind: "TLSRoute", parents: []Map{s.https.parent(ing)}, unpublished: s.http != nil,
+	d.add(s.host, routeDraft{kind: "TLSRoute", parents: []Map{s.https.parentRef(ing)}, hiddenFromDNS: s.http != nil,
 		rules: [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
 }
 
-// maxTargets is the limit of a policy.
+// maxTargets is the most targetRefs that a policy may have.
 const maxTargets = 16
 
-func (c *conversion) writeRoutes(ing *ingress, all []*draft) {
+func (c *conversion) writeRoutes(ing *ingress, all []*routeDraft) {
 	var forwarding []Map
 	for _, d := range all {
 		for _, rules := range d.rules {
-			name := c.name(d.kind, ing.namespace, ing.name, d.suffix)
+			name := c.uniqueName(d.kind, ing.namespace, ing.name, d.suffix)
 			spec := Map{"parentRefs": d.parents, "rules": rules}
 			if d.hostnames != nil {
 				spec["hostnames"] = d.hostnames
 			}
 			if d.kind == "TLSRoute" {
-				c.guardStream(ing, convert.Target(d.kind, name, ""))
+				c.protectTLSRoute(ing, convert.Target(d.kind, name, ""))
 			}
-			if d.forwards {
+			if d.hasBackends {
 				forwarding = append(forwarding, convert.Target(d.kind, name, ""))
 			}
 			route := convert.New(convert.GatewayAPI, d.kind, ing.namespace, name, spec)
-			if d.unpublished {
-				route.SetAnnotations(ing.skippedByDNS())
+			if d.hiddenFromDNS {
+				route.SetAnnotations(ing.dnsSkipAnnotations())
 			}
-			ing.add(route, ownersOf(d)...)
+			ing.addObject(route, annotationOwnersOf(d)...)
 		}
 	}
 	for targets := range slices.Chunk(forwarding, maxTargets) {
 		if spec := maps.Clone(ing.traffic.policy); len(spec) > 0 {
 			spec["targetRefs"] = targets
-			ing.add(convert.New(convert.Fleetgate, "TrafficPolicy", ing.namespace,
-				c.name("TrafficPolicy", ing.namespace, ing.name), spec))
+			ing.addObject(convert.New(convert.FleetgateAPI, "TrafficPolicy", ing.namespace,
+				c.uniqueName("TrafficPolicy", ing.namespace, ing.name), spec))
 		}
 	}
 }
 
-// ownersOf returns the tools whose annotations are copied to a route. Extra routes get only those of external-dns, so
-// that dashboards list an application once.
-func ownersOf(d *draft) []owner {
+// annotationOwnersOf returns the tools whose annotations are copied to a route. Additional routes get only the
+// external-dns annotations, so that dashboards list each application once.
+func annotationOwnersOf(d *routeDraft) []annotationOwner {
 	if d.suffix != "" {
-		return []owner{externalDNS}
+		return []annotationOwner{externalDNS}
 	}
-	return []owner{externalDNS, anybody}
+	return []annotationOwner{externalDNS, unknownOwner}
 }
 
-// guardStream adds the AccessPolicy of a TLSRoute, which comes first in the output: no rule can name it.
-func (c *conversion) guardStream(ing *ingress, route Map) {
+// protectTLSRoute adds the AccessPolicy for a TLSRoute. A TLSRoute rule cannot refer to a policy, so the policy comes
+// before the route in the output.
+func (c *conversion) protectTLSRoute(ing *ingress, route Map) {
 	switch {
 	case len(ing.denials) > 0:
-		ing.notes.Deny(ing.namespace, c.name("AccessPolicy", ing.namespace, ing.name, "review-tls"), ing.whyDenied(),
-			route)
+		ing.notes.Deny(ing.namespace, c.uniqueName("AccessPolicy", ing.namespace, ing.name, "review-tls"),
+			ing.whyDenied(), route)
 	case ing.access.addresses != nil:
-		c.policy(ing, "tls", Map{"targetRefs": []Map{route}, "addresses": ing.access.addresses})
-		ing.differs("ssl-passthrough", "the address ranges apply to the stream, which they do not in nginx")
+		c.addAccessPolicy(ing, "tls", Map{"targetRefs": []Map{route}, "addresses": ing.access.addresses})
+		ing.markDifferent("ssl-passthrough", "the address ranges apply to the stream, which they do not in nginx")
 	}
 }

@@ -8,62 +8,64 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// rule is a rule with one match. Among those of one location, Fleetgate tries first the one with a method, then that
-// with the most headers, and then the earliest. So every combination of conditions has a rule, in the order of their
-// precedence.
+// rule is a route rule with a single match. Among the rules of one location, Fleetgate prefers a rule with a method,
+// then the rule with the most headers, and then the earliest rule. Every combination of conditions therefore gets its
+// own rule, in order of precedence.
 type rule struct {
-	at      *location
-	method  string
-	headers []Map
-	action  Map // the other fields of the rule
+	location *location
+	method   string
+	headers  []Map
+	action   Map // the other fields of the rule
 }
 
-func headersOf(all ...Map) []Map {
+func nonNilHeaders(all ...Map) []Map {
 	return slices.DeleteFunc(all, func(header Map) bool { return header == nil })
 }
 
-// rulesOf returns the rules that serve a location. They take only requests with the header only, unless that is nil.
-// secure means that they are for a listener that ends TLS.
+// rulesOf returns the rules that serve a location. If only is not nil, every rule also requires that header match.
+// secure means that the rules are for a listener that terminates TLS.
 func (c *conversion) rulesOf(s *server, l *location, only Map, secure bool) (out []rule) {
 	response := s.responseEdits(l, secure)
 	answer := func(filters []filter, header Map) {
 		if filters != nil {
-			out = append(out, rule{at: l, headers: headersOf(only, header),
-				action: Map{"filters": c.filters(l.ingress, answerWith(filters, response))}})
+			out = append(out, rule{location: l, headers: nonNilHeaders(only, header),
+				action: Map{"filters": c.ruleFilters(l.ingress, withReplyHeaders(filters, response))}})
 		}
 	}
-	required, wrongSubject, noCertificate := s.clients.required()
-	if l.answer != nil { // nginx redirects before it checks access
-		answer(l.answer, required)
+	required, wrongSubject, noCertificate := s.clientTLS.certificateCheck()
+	if l.localReply != nil { // nginx redirects before it checks access
+		answer(l.localReply, required)
 	} else {
 		for _, r := range c.forwardingRules(s, l, response) {
-			r.headers = append(headersOf(only, required), r.headers...)
+			r.headers = append(nonNilHeaders(only, required), r.headers...)
 			out = append(out, r)
 		}
 	}
-	answer(wrongSubject, headerLike(certificateHeader, ".+"))
+	answer(wrongSubject, headerMatches(certificateHeader, ".+"))
 	answer(noCertificate, nil)
 	return out
 }
 
-// answerWith returns the filters of an answer, with one more for its headers. No backend has sent any to hide.
-func answerWith(filters []filter, response edits) []filter {
-	var all edits
+// withReplyHeaders returns the filters of a local reply, plus a filter that sets the reply's headers. It skips the
+// edits that hide backend headers, because no backend is involved.
+func withReplyHeaders(filters []filter, response headerEdits) []filter {
+	var all headerEdits
 	for _, f := range filters {
 		all = append(all, f.response...)
 	}
-	all = append(all, slices.DeleteFunc(slices.Clone(response), func(e edit) bool { return e.action == hide })...)
+	all = append(all, slices.DeleteFunc(slices.Clone(response),
+		func(e headerEdit) bool { return e.action == actionHide })...)
 	return slices.Concat(filters, all.filters("Response"))
 }
 
-func (c *conversion) forwardingRules(s *server, l *location, response edits) (out []rule) {
-	ing, choices, sticky := l.ingress, []choice{{main: 1}}, ""
+func (c *conversion) forwardingRules(s *server, l *location, response headerEdits) (out []rule) {
+	ing, choices, sticky := l.ingress, []canarySplit{{main: 1}}, ""
 	if l.canary != nil {
 		sticky = l.canary.stickyCookie(ing)
-		choices = l.canary.choices(sticky)
+		choices = l.canary.splits(sticky)
 	}
-	shared := c.filters(ing, s.forwardingFilters(l, response))
-	for _, g := range c.guards(l) {
+	shared := c.ruleFilters(ing, s.forwardingFilters(l, response))
+	for _, g := range c.policySetsFor(l) {
 		var filters []Map
 		for _, name := range g.policies {
 			filters = append(filters, convert.ExtensionRef("AccessPolicy", name))
@@ -76,10 +78,10 @@ func (c *conversion) forwardingRules(s *server, l *location, response edits) (ou
 			if refs := c.backendRefs(l, ch, sticky); len(refs) > 0 {
 				action["backendRefs"] = refs
 			}
-			if ing.traffic.persistence {
+			if ing.traffic.usesPersistence {
 				action["sessionPersistence"] = sessionPersistence(l)
 			}
-			out = append(out, rule{at: l, headers: headersOf(g.header, ch.header), action: action})
+			out = append(out, rule{location: l, headers: nonNilHeaders(g.header, ch.header), action: action})
 		}
 	}
 	return withRetry(ing, out)
@@ -92,14 +94,14 @@ func withRetry(ing *ingress, rules []rule) (out []rule) {
 		return rules
 	}
 	if ing.grpc {
-		ing.lose("proxy-next-upstream", "a GRPCRoute has no retries. Retry in the clients")
+		ing.markLost("proxy-next-upstream", "a GRPCRoute has no retries. Retry in the clients")
 		return rules
 	}
 	for _, r := range rules {
-		if retry["codes"] != nil && !ing.traffic.retriesAll {
+		if retry["codes"] != nil && !ing.traffic.retryNonIdempotent {
 			once := maps.Clone(r.action)
 			once["retry"] = Map{"attempts": retry["attempts"]}
-			out = append(out, rule{r.at, "POST", r.headers, once}, rule{r.at, "PATCH", r.headers, once})
+			out = append(out, rule{r.location, "POST", r.headers, once}, rule{r.location, "PATCH", r.headers, once})
 		}
 		r.action["retry"] = retry
 		out = append(out, r)
@@ -107,7 +109,7 @@ func withRetry(ing *ingress, rules []rule) (out []rule) {
 	return out
 }
 
-func (s *server) forwardingFilters(l *location, response edits) []filter {
+func (s *server) forwardingFilters(l *location, response headerEdits) []filter {
 	ing, t := l.ingress, l.ingress.traffic
 	filters := slices.Clone(l.rewrite)
 	if t.host != "" {
@@ -116,7 +118,7 @@ func (s *server) forwardingFilters(l *location, response edits) []filter {
 			maps.Copy(settings, filters[0].standard["urlRewrite"].(Map))
 			filters = nil
 		}
-		filters = append(filters, standard("URLRewrite", "urlRewrite", settings))
+		filters = append(filters, standardFilter("URLRewrite", "urlRewrite", settings))
 	}
 	filters = slices.Concat(filters, s.requestEdits(l).filters("Request"), response.filters("Response"))
 	if t.cors != nil {
@@ -126,19 +128,21 @@ func (s *server) forwardingFilters(l *location, response edits) []filter {
 	case t.cors != nil && ing.grpc:
 		filters = append(filters, filter{suffix: "cors", spec: Map{"cors": t.cors}})
 	case t.cors != nil:
-		filters = append(filters, standard("CORS", "cors", t.cors))
+		filters = append(filters, standardFilter("CORS", "cors", t.cors))
 	}
 	if t.mirror != nil {
-		filters = append(filters, standard("RequestMirror", "requestMirror", Map{"backendRef": t.mirror}))
+		filters = append(filters, standardFilter("RequestMirror", "requestMirror", Map{"backendRef": t.mirror}))
 	}
 	return filters
 }
 
-// filters returns filters as a rule has them, and adds the RouteFilters among them to the output.
-func (c *conversion) filters(ing *ingress, filters []filter) (out []Map) {
+// ruleFilters returns the filters in the form that a route rule uses. It also adds the RouteFilters among them to the
+// output.
+func (c *conversion) ruleFilters(ing *ingress, filters []filter) (out []Map) {
 	for _, f := range filters {
 		if f.standard == nil {
-			name := c.once(ing.notes, convert.Fleetgate, "RouteFilter", ing.namespace, ing.name+"-"+f.suffix, f.spec)
+			name := c.addOnce(ing.notes, convert.FleetgateAPI, "RouteFilter", ing.namespace,
+				ing.name+"-"+f.suffix, f.spec)
 			f.standard = convert.ExtensionRef("RouteFilter", name)
 		}
 		out = append(out, f.standard)
@@ -146,8 +150,8 @@ func (c *conversion) filters(ing *ingress, filters []filter) (out []Map) {
 	return out
 }
 
-// backendRefs returns the backends of a choice. Each sets the cookie sticky, unless that is "".
-func (c *conversion) backendRefs(l *location, ch choice, sticky string) (refs []Map) {
+// backendRefs returns the backends of a canary split. If sticky is not "", each backend sets the cookie with that name.
+func (c *conversion) backendRefs(l *location, ch canarySplit, sticky string) (refs []Map) {
 	ing := l.ingress
 	add := func(ref Map, weight int, chosen string) {
 		if ref == nil {
@@ -158,7 +162,7 @@ func (c *conversion) backendRefs(l *location, ch choice, sticky string) (refs []
 			ref["weight"] = weight
 		}
 		if sticky != "" {
-			ref["filters"] = []Map{standard("ResponseHeaderModifier", "responseHeaderModifier",
+			ref["filters"] = []Map{standardFilter("ResponseHeaderModifier", "responseHeaderModifier",
 				Map{"add": []Map{headerIs("Set-Cookie", sticky+"="+chosen+"; Path=/; HttpOnly")}}).standard}
 		}
 	}
@@ -175,8 +179,8 @@ func (c *conversion) backendRefs(l *location, ch choice, sticky string) (refs []
 func (r rule) match(kind string) Map {
 	match := Map{}
 	if kind == "HTTPRoute" {
-		match["path"] = r.at.match
-	} else if m := callPath.FindStringSubmatch(r.at.written); m[2] != "" {
+		match["path"] = r.location.match
+	} else if m := grpcPath.FindStringSubmatch(r.location.originalPath); m[2] != "" {
 		match["method"] = Map{"service": m[1], "method": m[2]}
 	} else if m[1] != "" {
 		match["method"] = Map{"service": m[1]}
@@ -190,15 +194,16 @@ func (r rule) match(kind string) Map {
 	return match
 }
 
-// Limits of a route. A route also has a budget for expressions, so it gets fewer matches than the 128 of the API.
+// Limits of one route. A route also has a budget for regular expressions, so maxMatches is below the API's limit of
+// 128.
 const (
 	maxHostnames = 16
 	maxRules     = 16
 	maxMatches   = 64
 )
 
-// pack joins adjacent rules that do the same, and divides them among as many routes as they need.
-func pack(kind string, rules []rule) (routes [][]Map) {
+// packRules merges adjacent rules that have the same action, and divides the result among as many routes as needed.
+func packRules(kind string, rules []rule) (routes [][]Map) {
 	var route []Map
 	matches, last := 0, ""
 	for _, r := range rules {

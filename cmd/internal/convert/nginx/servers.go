@@ -12,55 +12,58 @@ import (
 
 // server models nginx's server block for one host.
 type server struct {
-	host          string // "" for all others
+	host          string // "" for the catch-all server
 	ingresses     []*ingress
 	locations     []*location
 	locationsOf   map[*ingress][]*location // in the order in which they are tried
 	byKey         map[locationKey]*location
-	main          *server // the target of an alias or a redirect, or else this server
-	regex         bool    // all paths are regular expressions
-	onlyRedirects bool    // the server only redirects to main, adding or removing "www."
+	primary       *server // the target of an alias or a redirect, or else this server
+	usesRegex     bool    // all paths are regular expressions
+	onlyRedirects bool    // the server only redirects to primary, adding or removing "www."
 	passthrough   *ingress
-	response      edits // those of server-snippets
+	response      headerEdits // response header edits from server-snippets
 
-	gateway *gateway
-	clients clientTLS
-	https   *listener // nil = it is served only over HTTP
-	http    *listener // nil = the Gateway's own listener on port 80 serves it
-	secured bool      // spec.tls covers it, so ssl-redirect applies
+	gateway      *gateway
+	clientTLS    clientTLS
+	https        *listener // nil if the host is served only over HTTP
+	http         *listener // nil if the Gateway's own listener on port 80 serves the host
+	coveredByTLS bool      // spec.tls covers the host, so ssl-redirect applies
 }
 
-// locationKey identifies a location. Unless it is exact, nginx compares the path with the beginning of a request's, as
-// text and not by segments.
+// locationKey identifies a location. Unless exact is set, nginx matches path as a string prefix of the request's path,
+// and not segment by segment.
 type locationKey struct {
 	path  string
 	exact bool
 }
 
-// location models nginx's location block. A Prefix path yields two: one for the path, and one for all paths below it.
+// location models nginx's location block. A Prefix path yields two locations: one for the path itself, and one for all
+// paths below it.
 type location struct {
 	locationKey
-	ingress   *ingress
-	written   string                              // the path as the Ingress has it
-	backend   *networkingv1.IngressServiceBackend // nil if it only answers
-	namespace string                              // that of the backend, "" = that of the Ingress
-	fallback  bool                                // backend is the default backend, for which no path is rewritten
-	match     Map                                 // nil if that of another location covers it
-	answer    []filter                            // filters that answer in place of a backend
-	rewrite   []filter
-	canary    *canary
-	regex     bool // it makes all paths of its server regular expressions
+	ingress      *ingress
+	originalPath string                              // the path as written in the Ingress
+	backend      *networkingv1.IngressServiceBackend // nil if the location only sends a local reply
+	namespace    string                              // the backend's namespace; "" if the same as the Ingress's
+	// isFallback marks a catch-all location, such as the default backend's. If its Ingress has no rules, the path is
+	// not rewritten.
+	isFallback  bool
+	match       Map      // nil if the match of another location covers this one
+	localReply  []filter // filters that respond in place of a backend
+	rewrite     []filter
+	canary      *canary
+	forcesRegex bool // the location makes all paths of its server regular expressions
 
-	inSnippet bool  // a server-snippet declares it, so no annotation applies
-	first     bool  // it is an expression of such a snippet, which nginx tries before the paths of Ingresses
-	response  edits // those of such a location
+	inSnippet  bool        // a server-snippet declares the location, so no annotation applies
+	triedFirst bool        // a regular expression from a snippet, which nginx tries before the paths of Ingresses
+	response   headerEdits // response header edits of a location from a snippet
 }
 
-func (cl *class) server(host string, ing *ingress) *server {
+func (cl *ingressClass) ensureServer(host string, ing *ingress) *server {
 	s := cl.servers[host]
 	if s == nil {
 		s = &server{host: host, locationsOf: map[*ingress][]*location{}, byKey: map[locationKey]*location{}}
-		s.main, cl.servers[host], cl.hosts = s, s, append(cl.hosts, s)
+		s.primary, cl.servers[host], cl.serverList = s, s, append(cl.serverList, s)
 	}
 	if n := len(s.ingresses); n == 0 || s.ingresses[n-1] != ing {
 		s.ingresses, ing.servers = append(s.ingresses, ing), append(ing.servers, s)
@@ -69,7 +72,7 @@ func (cl *class) server(host string, ing *ingress) *server {
 }
 
 // buildServers builds the servers of the class. global is the server-snippet of the ConfigMap.
-func (cl *class) buildServers(global snippet) {
+func (cl *ingressClass) buildServers(global snippet) {
 	main := slices.DeleteFunc(slices.Clone(cl.ingresses), (*ingress).isCanary)
 	for _, ing := range main {
 		cl.addRules(ing)
@@ -82,20 +85,20 @@ func (cl *class) buildServers(global snippet) {
 			cl.addCanary(ing)
 		}
 	}
-	cl.spreadCanaries()
-	for _, s := range slices.Clone(cl.hosts) {
-		s.regex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.regex })
+	cl.propagateCanaries()
+	for _, s := range slices.Clone(cl.serverList) {
+		s.usesRegex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.forcesRegex })
 		s.addAppRoot()
 		s.addSnippets(global)
 		s.addDefaultService()
 		s.orderLocations()
 		cl.addAliases(s)
 	}
-	for _, s := range slices.Clone(cl.hosts) {
-		cl.addWWW(s)
+	for _, s := range slices.Clone(cl.serverList) {
+		cl.addWWWRedirect(s)
 	}
-	for _, s := range cl.hosts {
-		cl.closeBelowWildcards(s)
+	for _, s := range cl.serverList {
+		cl.addNotFoundFallback(s)
 	}
 }
 
@@ -103,7 +106,7 @@ func validHost(host string) bool {
 	return len(validation.IsDNS1123Subdomain(strings.TrimPrefix(host, "*."))) == 0
 }
 
-func (cl *class) addRules(ing *ingress) {
+func (cl *ingressClass) addRules(ing *ingress) {
 	for _, rule := range ing.spec.Rules {
 		if rule.Host != "" && !validHost(rule.Host) {
 			ing.notes.NotConverted("host "+rule.Host, "it is no hostname. Correct it, or substitute its variables")
@@ -112,7 +115,7 @@ func (cl *class) addRules(ing *ingress) {
 		if strings.HasPrefix(rule.Host, "*.") {
 			ing.notes.Different("host "+rule.Host, "the wildcard also covers several labels")
 		}
-		s := cl.server(rule.Host, ing)
+		s := cl.ensureServer(rule.Host, ing)
 		if rule.HTTP == nil {
 			continue
 		}
@@ -132,7 +135,7 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 		return
 	}
 	target := ing.text("rewrite-target")
-	regex := ing.flag("use-regex", false) || target != "" && target != path
+	regex := ing.boolean("use-regex", false) || target != "" && target != path
 	keys := []locationKey{{path: path}}
 	switch {
 	case p.PathType == nil:
@@ -142,36 +145,36 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 		keys = []locationKey{{path: strings.TrimSuffix(path, "/") + "/"}, {path, true}}
 	}
 	for i, key := range keys {
-		s.addLocation(&location{locationKey: key, ingress: ing, written: path, backend: p.Backend.Service,
-			regex: regex}, i > 0)
+		s.addLocation(&location{locationKey: key, ingress: ing, originalPath: path, backend: p.Backend.Service,
+			forcesRegex: regex}, i > 0)
 	}
 }
 
-// addLocation adds a location, unless an older Ingress has it. The exact part of a Prefix is implied, and yields to a
-// path that is written as Exact.
+// addLocation adds a location, unless an older Ingress already has it. implied marks the exact half of a Prefix path,
+// which yields to a path that is written as Exact.
 func (s *server) addLocation(l *location, implied bool) {
 	first := s.byKey[l.locationKey]
 	switch {
 	case first == nil:
 		s.byKey[l.locationKey], s.locations = l, append(s.locations, l)
 	case implied:
-	case first.exact && s.partner(first) != nil:
+	case first.exact && s.prefixSibling(first) != nil:
 		*first = *l
 	case first.ingress != l.ingress:
-		where := "path " + s.host + l.written
+		where := "path " + s.host + l.originalPath
 		l.ingress.notes.NoEffect(where, first.ingress.object.String()+" has it too, and comes first")
-		if first.ingress.ageUnknown(l.ingress) && !sameRestrictions(first.ingress, l.ingress) {
+		if first.ingress.isAgeUnknown(l.ingress) && !sameRestrictions(first.ingress, l.ingress) {
 			first.ingress.deny(where, fmt.Sprintf("%s has it too, with other restrictions, and the older one is "+
 				"unknown. Remove one, or convert the cluster", l.ingress.object))
 		}
 	}
 }
 
-// partner returns the other location that the same Prefix has made, or nil.
-func (s *server) partner(l *location) *location {
-	key := locationKey{l.written, true}
+// prefixSibling returns the other location that was made from the same Prefix path, or nil.
+func (s *server) prefixSibling(l *location) *location {
+	key := locationKey{l.originalPath, true}
 	if l.exact {
-		key = locationKey{path: strings.TrimSuffix(l.written, "/") + "/"}
+		key = locationKey{path: strings.TrimSuffix(l.originalPath, "/") + "/"}
 	}
 	if other := s.byKey[key]; other != nil && other.backend == l.backend {
 		return other
@@ -179,19 +182,20 @@ func (s *server) partner(l *location) *location {
 	return nil
 }
 
-// addDefaultBackend serves "/" of the hosts that an Ingress was the first to name, or of all others if it names none.
-func (cl *class) addDefaultBackend(ing *ingress) {
+// addDefaultBackend routes "/" to the defaultBackend of an Ingress, on the hosts that this Ingress was the first to
+// name. If the Ingress has no rules, the backend goes to the catch-all server.
+func (cl *ingressClass) addDefaultBackend(ing *ingress) {
 	if ing.spec.DefaultBackend == nil || ing.spec.DefaultBackend.Service == nil {
 		return
 	}
 	if len(ing.spec.Rules) == 0 {
-		cl.server("", ing)
+		cl.ensureServer("", ing)
 	}
 	used := false
 	for _, s := range ing.servers {
 		root := locationKey{path: "/"}
 		if s.byKey[root] == nil && (len(ing.spec.Rules) == 0 || s.ingresses[0] == ing && s.host != "") {
-			s.addLocation(&location{locationKey: root, ingress: ing, written: "/", fallback: true,
+			s.addLocation(&location{locationKey: root, ingress: ing, originalPath: "/", isFallback: true,
 				backend: ing.spec.DefaultBackend.Service}, false)
 			used = true
 		}
@@ -203,29 +207,29 @@ func (cl *class) addDefaultBackend(ing *ingress) {
 	}
 }
 
-// first returns the oldest Ingress of the host that has an annotation, or nil.
-func (s *server) first(annotation string) *ingress {
-	for _, ing := range s.main.ingresses {
-		if ing.own(annotation) {
+// oldestWith returns the oldest Ingress of the host that has an annotation, or nil.
+func (s *server) oldestWith(annotation string) *ingress {
+	for _, ing := range s.primary.ingresses {
+		if ing.isSet(annotation) {
 			return ing
 		}
 	}
 	return nil
 }
 
-func (cl *class) addAliases(s *server) {
-	ing := s.first("server-alias")
+func (cl *ingressClass) addAliases(s *server) {
+	ing := s.oldestWith("server-alias")
 	if ing == nil {
 		return
 	}
-	for _, host := range split(strings.ReplaceAll(strings.ToLower(ing.text("server-alias")), " ", ",")) {
+	for _, host := range splitList(strings.ReplaceAll(strings.ToLower(ing.text("server-alias")), " ", ",")) {
 		switch {
 		case cl.servers[host] != nil: // a host wins over an alias
 		case !validHost(host):
-			ing.lose("server-alias", fmt.Sprintf("%s is a pattern. List its hosts, or begin it with *.", host))
+			ing.markLost("server-alias", fmt.Sprintf("%s is a pattern. List its hosts, or begin it with *.", host))
 		default:
 			alias := *s
-			alias.host, cl.servers[host], cl.hosts = host, &alias, append(cl.hosts, &alias)
+			alias.host, cl.servers[host], cl.serverList = host, &alias, append(cl.serverList, &alias)
 			for _, user := range s.ingresses {
 				user.servers = append(user.servers, &alias)
 			}
@@ -233,23 +237,25 @@ func (cl *class) addAliases(s *server) {
 	}
 }
 
-// closeBelowWildcards answers 404 for the paths that a host lacks. nginx chooses the host first, but the Gateway API
-// would go on to the routes of a wildcard, or to those without a hostname, such as that of the default Service.
-func (cl *class) closeBelowWildcards(s *server) {
+// addNotFoundFallback answers 404 for the paths that a host lacks. nginx chooses the host first and stays with it. The
+// Gateway API would fall through to wildcard routes, or to routes without a hostname, such as the default Service's
+// route.
+func (cl *ingressClass) addNotFoundFallback(s *server) {
 	root := locationKey{path: "/"}
 	ing := s.ingresses[0]
 	covered := ing.controller.defaultService != nil ||
-		slices.ContainsFunc(covering(s.host)[1:], func(host string) bool { return cl.servers[host] != nil })
+		slices.ContainsFunc(coveringHostnames(s.host)[1:], func(host string) bool { return cl.servers[host] != nil })
 	if s.host == "" || s.byKey[root] != nil || !covered {
 		return
 	}
-	l := &location{locationKey: root, ingress: ing, written: "/", match: pathMatch("PathPrefix", "/"),
-		answer: []filter{respond("not-found", 404)}, fallback: true}
+	l := &location{locationKey: root, ingress: ing, originalPath: "/", match: pathMatch("PathPrefix", "/"),
+		localReply: []filter{directResponse("not-found", 404)}, isFallback: true}
 	s.byKey[root], s.locationsOf[ing] = l, append(s.locationsOf[ing], l)
 }
 
-// covering returns the hostnames that cover a host, from itself to "".
-func covering(host string) []string {
+// coveringHostnames returns the hostnames that match a host, most specific first: the host itself, its wildcards, and
+// "".
+func coveringHostnames(host string) []string {
 	all := []string{host}
 	for _, rest, ok := strings.Cut(strings.TrimPrefix(host, "*."), "."); ok; _, rest, ok = strings.Cut(rest, ".") {
 		all = append(all, "*."+rest)
@@ -257,16 +263,18 @@ func covering(host string) []string {
 	return append(all, "")
 }
 
-// hostWide are the annotations that restrict all paths of a host.
-var hostWide = []string{"server-snippet", "auth-tls-", "ssl-ciphers"}
+// hostWideAnnotations lists the name prefixes of the annotations that restrict all paths of a host.
+var hostWideAnnotations = []string{"server-snippet", "auth-tls-", "ssl-ciphers"}
 
-// spreadDenials denies the other Ingresses of a host for what is lost of the whole host.
-func (cl *class) spreadDenials() {
-	for _, s := range cl.hosts {
-		s.denyOpenCalls()
+// propagateDenials makes all Ingresses of a host fail closed if one of them has a host-wide restriction that is not
+// converted.
+func (cl *ingressClass) propagateDenials() {
+	for _, s := range cl.serverList {
+		s.denyGRPCBypass()
 		i := slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
 			return slices.ContainsFunc(ing.denials, func(key string) bool {
-				return slices.ContainsFunc(hostWide, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
+				return slices.ContainsFunc(hostWideAnnotations,
+					func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 			})
 		})
 		for j, ing := range s.ingresses {
@@ -278,9 +286,10 @@ func (cl *class) spreadDenials() {
 	}
 }
 
-// denyOpenCalls denies where requests could get past the restrictions of another path to the same Service. A GRPCRoute
-// is tried before all HTTPRoutes of its host, and leaves them the requests that are no gRPC.
-func (s *server) denyOpenCalls() {
+// denyGRPCBypass makes an Ingress fail closed if its requests could bypass the restrictions of another path to the same
+// Service. A GRPCRoute is tried before all HTTPRoutes of its host, and requests that are not gRPC fall through to the
+// HTTPRoutes.
+func (s *server) denyGRPCBypass() {
 	type use struct {
 		namespace, service string
 		grpc               bool

@@ -13,23 +13,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// snippet is what the directives of a snippet, or of a location in it, ask for. A snippet is converted only if all its
-// directives are known, since any other one may restrict access.
+// snippet holds the converted directives of an nginx snippet, or of a location inside a snippet. A snippet is converted
+// only if all its directives are known, because an unknown directive may restrict access.
 type snippet struct {
-	from              *settings
+	source            *settings
 	key               string
-	request, response edits
-	input             edits    // changes of the request itself, which gRPC gets too, and which request overrides
-	answer            []filter // nil if requests go on
-	locations         []snippetLocation
-	server            *redirectServer
-	annotations       [][2]string // names and values of the annotations that some directives stand for
+	request, response headerEdits
+	// inputEdits change the incoming request itself, so they also apply to gRPC. The edits in request override them.
+	inputEdits  headerEdits
+	localReply  []filter // nil if the snippet lets requests through
+	locations   []snippetLocation
+	server      *redirectServer
+	annotations [][2]string // names and values of the annotations that are equivalent to some directives
 
-	status            int // of an answer that is no redirect
+	status            int // status of a local reply that is not a redirect
 	body, contentType string
 	defaultType       string
-	declared          snippetLocation // zero unless these are the directives of such a location
-	refuses           bool            // it has `deny all`
+	declaredLocation  snippetLocation // the location that holds these directives; zero at a snippet's top level
+	deniesAll         bool            // the snippet has `deny all`
 	findings          *[]finding
 }
 
@@ -39,20 +40,21 @@ type finding struct {
 	message string
 }
 
-// level is where nginx puts a snippet.
-type level int
+// nginxContext is the block of nginx's configuration in which a snippet is placed.
+type nginxContext int
 
 const (
-	inMain level = iota
+	inMain nginxContext = iota
 	inHTTP
 	inServer
 	inLocation
-	inOwnLocation // a location that the snippet itself declares
+	inSnippetLocation // a location that the snippet itself declares
 )
 
-// readSnippet converts the snippet of a key. It returns an empty one if there is none, or if it denies.
-func readSnippet(from *settings, key string, at level) snippet {
-	s := snippet{from: from, key: key, findings: new([]finding)}
+// readSnippet converts the snippet that is stored under a key. It returns an empty snippet if the key is not set, or if
+// the snippet cannot be converted and fails closed.
+func readSnippet(from *settings, key string, at nginxContext) snippet {
+	s := snippet{source: from, key: key, findings: new([]finding)}
 	all, err := parseDirectives(from.text(key))
 	if err == nil {
 		err = s.read(all, at)
@@ -62,104 +64,106 @@ func readSnippet(from *settings, key string, at level) snippet {
 		return snippet{}
 	}
 	for _, f := range *s.findings {
-		from.judge(key, f.verdict, f.message)
+		from.recordVerdict(key, f.verdict, f.message)
 	}
 	differs := slices.ContainsFunc(*s.findings, func(f finding) bool { return f.verdict != convert.NoEffect })
 	if s.hasEffect() && !differs {
-		from.judge(key, convert.Exact, "")
+		from.recordVerdict(key, convert.Exact, "")
 	}
 	return s
 }
 
 func (s *snippet) hasEffect() bool {
-	return len(s.request)+len(s.response)+len(s.input)+len(s.answer)+len(s.locations) > 0 || s.server != nil
+	return len(s.request)+len(s.response)+len(s.inputEdits)+len(s.localReply)+len(s.locations) > 0 || s.server != nil
 }
 
-func (s *snippet) note(verdict convert.Verdict, message string) {
+func (s *snippet) addFinding(verdict convert.Verdict, message string) {
 	*s.findings = append(*s.findings, finding{verdict, message})
 }
 
-// idle matches the directives that ask for what Envoy does anyway, or that repeat a default of ingress-nginx.
-var idle = regexp.MustCompile(`(?i)^(proxy_http_version 1\.1|server_tokens off|log_not_found off|` +
+// redundantDirective matches the directives that ask for Envoy's normal behavior, or that repeat a default of
+// ingress-nginx.
+var redundantDirective = regexp.MustCompile(`(?i)^(proxy_http_version 1\.1|server_tokens off|log_not_found off|` +
 	`proxy_(buffering|request_buffering|redirect) off|(sendfile|tcp_nodelay|tcp_nopush) (on|off)|` +
 	`proxy_cache_bypass \$http_upgrade|proxy_set_header (Upgrade \$http_upgrade|` +
 	`Connection (upgrade|\$connection_upgrade|\$http_connection|)|(Host|X-Forwarded-Host) \$(http_|best_http_)?host|` +
 	`(X-Real-IP|X-Forwarded-For) \$(remote_addr|proxy_add_x_forwarded_for)|X-Request-ID \$req_id|` +
 	`(X-Forwarded-Proto|X-Scheme) \$(pass_access_)?scheme|X-Forwarded-Port \$(server|pass)_port))$`)
 
-func (s *snippet) read(all []directive, at level) error {
+func (s *snippet) read(all []directive, at nginxContext) error {
 	for _, d := range all {
 		switch {
 		case d.name == "location" && d.block != nil && at == inServer:
 			if err := s.readLocation(d); err != nil {
 				return err
 			}
-		case d.name == "server" && at == inHTTP && s.readServer(d):
+		case d.name == "server" && at == inHTTP && s.readRedirectServer(d):
 		case s.dropsUnderscores(d):
 			return errors.New("it drops headers with underscores, which enable-underscores-in-headers admits on the " +
 				"whole Gateway")
-		case d.block == nil && idle.MatchString(d.String()), s.readInert(d, at):
+		case d.block == nil && redundantDirective.MatchString(d.String()), s.readInertDirective(d, at):
 		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
-			return unsupported(d.name)
+			return unsupportedError(d.name)
 		case strings.EqualFold(d.String(), "proxy_set_header X-Forwarded-Proto https"):
-			s.note(convert.Different, "X-Forwarded-Proto has the scheme of the request")
+			s.addFinding(convert.Different, "X-Forwarded-Proto has the scheme of the request")
 		case !s.readDirective(d, at):
-			return unsupported(d.name)
+			return unsupportedError(d.name)
 		}
 	}
-	if s.refuses && s.answer == nil && s.status == 0 { // return comes before deny
+	if s.deniesAll && s.localReply == nil && s.status == 0 { // nginx evaluates return before deny
 		s.status = 403
 	}
 	if s.status != 0 {
 		response := Map{"status": s.status}
 		if s.body != "" {
-			response["body"], response["contentType"] = s.body, s.typeOfText()
+			response["body"], response["contentType"] = s.body, s.bodyContentType()
 		}
-		s.answer = []filter{{suffix: "answer", spec: Map{"directResponse": response}}}
+		s.localReply = []filter{{suffix: "answer", spec: Map{"directResponse": response}}}
 	}
 	return nil
 }
 
-// mimeTypes has the extensions of nginx's mime.types that a fixed text is likely to have.
+// mimeTypes holds the entries of nginx's mime.types that a fixed response body is likely to need.
 var mimeTypes = map[string]string{".txt": "text/plain", ".html": "text/html", ".htm": "text/html", ".css": "text/css",
 	".xml": "text/xml", ".js": "application/javascript", ".json": "application/json", ".svg": "image/svg+xml",
 	".ico": "image/x-icon", ".rss": "application/rss+xml", ".atom": "application/atom+xml"}
 
-// typeOfText returns the Content-Type of a fixed text. nginx prefers the type of the requested extension to a default.
-func (s *snippet) typeOfText() string {
+// bodyContentType returns the Content-Type of a fixed response body. nginx prefers the type of the requested file
+// extension to default_type.
+func (s *snippet) bodyContentType() string {
 	if s.contentType != "" {
 		return s.contentType
 	}
-	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declared.path, "$")))
-	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.from.configMap().checked("default-type", fixedValue),
+	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declaredLocation.path, "$")))
+	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.source.configMap().validText("default-type", literalValue),
 		"text/html")
-	if s.declared.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
-		s.note(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension of "+
-			"the requested path")
+	if s.declaredLocation.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
+		s.addFinding(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension "+
+			"of the requested path")
 	}
 	return chosen
 }
 
-// readDirective reports whether a directive is converted.
-func (s *snippet) readDirective(d directive, at level) bool {
+// readDirective converts a directive, and reports whether it succeeded.
+func (s *snippet) readDirective(d directive, at nginxContext) bool {
 	switch n := len(d.args); {
-	case moreHeaders.MatchString(d.name):
+	case moreHeadersDirective.MatchString(d.name):
 		return s.readMoreHeaders(d, at)
 	case d.name == "add_header" && (n == 2 || n == 3 && d.args[2] == "always"):
 		s.readAddHeader(d.args[0], d.args[1], n == 3, at)
 	case d.name == "proxy_hide_header" && n == 1:
-		s.editResponse(hide, d.args[0], "")
+		s.editResponse(actionHide, d.args[0], "")
 	case d.name == "proxy_set_header" && n == 2:
 		return s.readRequestHeader(d.args[0], d.args[1], at)
 	case d.name == "return" && (n == 1 || n == 2):
 		return s.readReturn(d.args)
 	case d.name == "rewrite" && n == 3:
 		return s.readRewrite(d.args[0], d.args[1], d.args[2])
-	case at != inOwnLocation || n != 1:
+	case at != inSnippetLocation || n != 1:
 		return false
 	case d.name == "deny" && d.args[0] == "all":
-		s.refuses = true
-	case d.name == "default_type" && fixedValue.MatchString(d.args[0]):
+		s.deniesAll = true
+	case d.name == "default_type" && literalValue.MatchString(d.args[0]):
 		s.defaultType = d.args[0]
 	default:
 		return false
@@ -168,76 +172,80 @@ func (s *snippet) readDirective(d directive, at level) bool {
 }
 
 var (
-	moreHeaders = regexp.MustCompile(`^more_(set|clear)(_input)?_headers$`)
-	// readByNginx matches the headers of a request that nginx itself reads or replaces after a snippet has changed
+	moreHeadersDirective = regexp.MustCompile(`^more_(set|clear)(_input)?_headers$`)
+	// headerUsedByNginx matches the request headers that nginx itself reads or replaces after a snippet has changed
 	// them.
-	readByNginx = regexp.MustCompile(`(?i)^(authorization|cookie|origin|x-(real-ip|scheme|request-id|forwarded-.*))$`)
+	headerUsedByNginx = regexp.MustCompile(
+		`(?i)^(authorization|cookie|origin|x-(real-ip|scheme|request-id|forwarded-.*))$`)
 )
 
-func (s *snippet) readMoreHeaders(d directive, at level) bool {
+func (s *snippet) readMoreHeaders(d directive, at nginxContext) bool {
 	for _, arg := range d.args {
 		name, value, _ := strings.Cut(arg, ":")
 		name = strings.TrimSpace(name)
-		if strings.HasPrefix(name, "-") { // an option that chooses responses
+		if strings.HasPrefix(name, "-") { // an option such as -s, which selects only some responses
 			return false
 		}
 		if strings.HasPrefix(d.name, "more_clear") {
 			value = ""
 		}
 		if !strings.Contains(d.name, "input") {
-			s.editResponse(set, name, value)
-		} else if at != inLocation || readByNginx.MatchString(name) || !s.editRequest(&s.input, name, value) {
+			s.editResponse(actionSet, name, value)
+		} else if at != inLocation || headerUsedByNginx.MatchString(name) ||
+			!s.editRequest(&s.inputEdits, name, value) {
 			return false
 		}
 	}
 	return len(d.args) > 0
 }
 
-func (s *snippet) readAddHeader(name, value string, always bool, at level) {
-	if at == inOwnLocation && strings.EqualFold(name, "Content-Type") && fixedValue.MatchString(value) {
+func (s *snippet) readAddHeader(name, value string, always bool, at nginxContext) {
+	if at == inSnippetLocation && strings.EqualFold(name, "Content-Type") && literalValue.MatchString(value) {
 		s.contentType = value
 	} else if value != "" {
-		s.editResponse(add, name, value)
+		s.editResponse(actionAdd, name, value)
 		if !always {
-			s.note(convert.Different, "add_header applies to all responses, whatever their status")
+			s.addFinding(convert.Different, "add_header applies to all responses, whatever their status")
 		}
 	}
 }
 
-// editResponse adds an edit. A header of a response keeps no request out, so losing one does not deny.
-func (s *snippet) editResponse(a action, name, value string) {
+// editResponse adds a response header edit. A response header cannot restrict access, so a lost edit does not make the
+// snippet fail closed.
+func (s *snippet) editResponse(a headerAction, name, value string) {
 	value = oneLine(value)
 	switch {
 	case !headerName.MatchString(name) || envoy.CheckHeader(name) != nil:
-		s.note(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to the backend")
-	case value != "" && !isFixed(value):
-		s.note(convert.NotConverted, name+" is not sent: a filter sets a line of ASCII, without variables. Send it "+
-			"from the backend")
+		s.addFinding(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to "+
+			"the backend")
+	case value != "" && !isLiteralValue(value):
+		s.addFinding(convert.NotConverted, name+" is not sent: a filter sets a line of ASCII, without variables. Send "+
+			"it from the backend")
 	default:
-		s.response = append(s.response, edit{a, name, value, s.from, s.key})
+		s.response = append(s.response, headerEdit{a, name, value, s.source, s.key})
 	}
 }
 
-func (s *snippet) readRequestHeader(name, value string, at level) bool {
+func (s *snippet) readRequestHeader(name, value string, at nginxContext) bool {
 	if at != inLocation {
-		s.note(convert.NoEffect, "nginx ignores proxy_set_header here, since each location has its own")
+		s.addFinding(convert.NoEffect, "nginx ignores proxy_set_header here, since each location has its own")
 		return true
 	}
 	return s.editRequest(&s.request, name, value)
 }
 
 // editRequest adds an edit to a list, and reports whether a filter can change that header.
-func (s *snippet) editRequest(list *edits, name, value string) bool {
+func (s *snippet) editRequest(list *headerEdits, name, value string) bool {
 	value = oneLine(value)
 	switch {
 	case !headerName.MatchString(name) || envoy.CheckHeader(name) != nil:
 		return false
-	case value != "" && !isFixed(value): // a client could forge the header if it stayed
+	case value != "" && !isLiteralValue(value): // a client could forge the header if it stayed
 		value = ""
-		s.note(convert.NotConverted, name+" is removed: a filter sets a line of ASCII, without variables. Set it "+
-			"elsewhere")
+		s.addFinding(convert.NotConverted, name+" is removed: a filter sets a line of ASCII, without variables. Set "+
+			"it elsewhere")
 	}
-	*list = append(*list, edit{set, name, value, s.from, s.key})
+	*list = append(*list, headerEdit{actionSet, name, value, s.source, s.key})
 	return true
 }
 
@@ -251,7 +259,7 @@ func oneLine(value string) string {
 
 var absoluteURL = regexp.MustCompile(`^(https?://|\$scheme)`)
 
-// readReturn converts `return CODE [TEXT]`, `return CODE URL` and `return URL`. The first one wins.
+// readReturn converts `return CODE [TEXT]`, `return CODE URL` and `return URL`. The first return directive wins.
 func (s *snippet) readReturn(args []string) bool {
 	if len(args) == 1 && absoluteURL.MatchString(args[0]) {
 		args = []string{"302", args[0]}
@@ -259,32 +267,34 @@ func (s *snippet) readReturn(args []string) bool {
 	code, _ := strconv.Atoi(args[0])
 	text := strings.Join(args[1:], "")
 	switch {
-	case s.answer != nil || s.status != 0:
+	case s.localReply != nil || s.status != 0:
 		return true
-	case slices.Contains(redirectCodes, code) && isFixed(text):
-		s.answer = fixedRedirect(text, code)
+	case slices.Contains(redirectCodes, code) && isLiteralValue(text):
+		s.localReply = fixedRedirect(text, code)
 	case slices.Contains(redirectCodes, code):
-		s.answer = redirectTo(text, code, "")
+		s.localReply = redirectTo(text, code, "")
 		if !strings.HasSuffix(text, "$request_uri") {
-			s.note(convert.Different, "the redirect keeps the query")
+			s.addFinding(convert.Different, "the redirect keeps the query")
 		}
 	case code == 444:
 		s.status = 403
-		s.note(convert.Different, "requests get 403 where nginx closes the connection")
+		s.addFinding(convert.Different, "requests get 403 where nginx closes the connection")
 	case code >= 200 && code <= 599 && !strings.Contains(text, "$"):
 		s.status, s.body = code, text
 	}
-	return s.answer != nil || s.status != 0
+	return s.localReply != nil || s.status != 0
 }
 
-// everyPath has the expressions that match all paths, with the end of a target that repeats the path.
-var everyPath = map[string]string{"^": "", "^/": "", "^.*$": "", ".*": "", "(.*)": "$1", "^(.*)": "$1", "^(.*)$": "$1",
-	"^/(.*)": "/$1", "^/(.*)$": "/$1"}
+// matchAllPatterns lists the rewrite patterns that match every path. Each maps to the suffix with which a target
+// reproduces the original path.
+var matchAllPatterns = map[string]string{"^": "", "^/": "", "^.*$": "", ".*": "", "(.*)": "$1", "^(.*)": "$1",
+	"^(.*)$": "$1", "^/(.*)": "/$1", "^/(.*)$": "/$1"}
 
-// readRewrite converts a rewrite that redirects every request. It keeps the query, unless its target ends with a "?".
+// readRewrite converts a rewrite directive that redirects every request. The redirect keeps the query, unless the
+// target ends with "?".
 func (s *snippet) readRewrite(pattern, target, flag string) bool {
 	code := map[string]int{"permanent": 301, "redirect": 302}[flag]
-	whole, all := everyPath[pattern]
+	whole, all := matchAllPatterns[pattern]
 	if !all || code == 0 {
 		return false
 	}
@@ -294,8 +304,8 @@ func (s *snippet) readRewrite(pattern, target, flag string) bool {
 	if origin, repeats := strings.CutSuffix(target, whole); repeats && whole != "" {
 		target = origin + "$request_uri"
 	}
-	if s.answer == nil && s.status == 0 && !strings.ContainsAny(target, "?#") {
-		s.answer = redirectTo(target, code, "")
+	if s.localReply == nil && s.status == 0 && !strings.ContainsAny(target, "?#") {
+		s.localReply = redirectTo(target, code, "")
 	}
-	return s.answer != nil || s.status != 0
+	return s.localReply != nil || s.status != 0
 }

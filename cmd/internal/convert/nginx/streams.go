@@ -17,19 +17,19 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// stream is an entry of the ConfigMap of TCP or UDP services.
+// stream is a TCP or UDP service of ingress-nginx: one entry in the tcp-services or udp-services ConfigMap.
 type stream struct {
-	notes    *convert.Notes
-	protocol corev1.Protocol
-	target   int32   // the port on which nginx listens
-	ports    []int32 // the ports on which clients reach it, which the Gateway's listeners get
-	backend  convert.Port
-	number   int32 // the backend's port
-	// These are true if the client sends a PROXY header, and if the backend gets one.
-	readsProxy, sendsProxy bool
+	notes        *convert.Notes
+	protocol     corev1.Protocol
+	listenPort   int32   // the port on which nginx listens
+	exposedPorts []int32 // the ports to which clients connect; each gets a Gateway listener
+	backend      convert.Port
+	backendPort  int32
+	// acceptsProxyHeader means that the client sends a PROXY header. sendsProxyHeader means that the backend gets one.
+	acceptsProxyHeader, sendsProxyHeader bool
 }
 
-// streamDifferences says how a converted stream differs, by its protocol.
+// streamDifferences describes, for each protocol, how a converted stream differs from nginx.
 var streamDifferences = map[corev1.Protocol]string{
 	corev1.ProtocolTCP: "a silent connection stays open, whatever proxy-stream-timeout says",
 	corev1.ProtocolUDP: "a session ends when it is silent, whatever proxy-stream-responses says",
@@ -39,46 +39,46 @@ var streamDifferences = map[corev1.Protocol]string{
 func (c *conversion) readStreams(k *controller) {
 	for _, protocol := range []corev1.Protocol{corev1.ProtocolTCP, corev1.ProtocolUDP} {
 		flag := strings.ToLower(string(protocol)) + "-services-configmap"
-		namespace, name := qualified(k.args[flag], "")
+		namespace, name := splitRef(k.args[flag], "")
 		switch o, found := c.in.Get("", "ConfigMap", namespace, name); {
-		case name == "", k.hides(namespace, k.notes, "--"+flag):
+		case name == "", k.reportIfUnwatched(namespace, k.notes, "--"+flag):
 		case !found && k.Source == "":
-			k.ignore("--"+flag, "the cluster has no such ConfigMap")
+			k.markNoEffect("--"+flag, "the cluster has no such ConfigMap")
 		case !found:
-			k.lose("--"+flag, "the input lacks the ConfigMap "+k.args[flag]+", so its ports are not served. Add it")
-		case o.Doubt != "":
-			c.out.About(o).NotConverted("", o.Doubt)
+			k.markLost("--"+flag, "the input lacks the ConfigMap "+k.args[flag]+", so its ports are not served. Add it")
+		case o.Uncertainty != "":
+			c.out.NotesFor(o).NotConverted("", o.Uncertainty)
 		default:
 			data, _ := o.Object["data"].(Map)
 			for _, key := range slices.Sorted(maps.Keys(data)) {
-				c.readStream(k, &stream{notes: c.out.About(o), protocol: protocol}, key, scalar(data[key]))
+				c.readStream(k, &stream{notes: c.out.NotesFor(o), protocol: protocol}, key, scalarText(data[key]))
 			}
 		}
 	}
 }
 
-// readStream reads the entry PORT: NAMESPACE/SERVICE:PORT[:PROXY[:PROXY]].
+// readStream parses a ConfigMap entry of the form PORT: NAMESPACE/SERVICE:PORT[:PROXY[:PROXY]].
 func (c *conversion) readStream(k *controller, s *stream, key, value string) {
 	port, err := strconv.ParseUint(key, 10, 16)
 	parts := strings.Split(value, ":")
-	s.target = int32(port)
-	if err != nil || k.isReserved(s.target) || len(parts) < 2 ||
+	s.listenPort = int32(port)
+	if err != nil || k.isReservedPort(s.listenPort) || len(parts) < 2 ||
 		strings.Count(parts[0], "/") != 1 {
 		s.notes.NoEffect(key, "ingress-nginx ignores it, since its port is reserved or its value is invalid")
 		return
 	}
-	if namespace, _ := qualified(parts[0], ""); k.hides(namespace, s.notes, key) {
+	if namespace, _ := splitRef(parts[0], ""); k.reportIfUnwatched(namespace, s.notes, key) {
 		return
 	}
 	if s.protocol == corev1.ProtocolTCP {
-		s.readsProxy = len(parts) > 2 && strings.EqualFold(parts[2], "PROXY")
-		s.sendsProxy = len(parts) == 4 && strings.EqualFold(parts[3], "PROXY")
+		s.acceptsProxyHeader = len(parts) > 2 && strings.EqualFold(parts[2], "PROXY")
+		s.sendsProxyHeader = len(parts) == 4 && strings.EqualFold(parts[3], "PROXY")
 	}
 	if err := c.findStreamBackend(s, parts[0], parts[1]); err != nil {
 		s.notes.NotConverted(key, "it is not served, because "+err.Error())
 		return
 	}
-	if s.protocol == corev1.ProtocolTCP && s.readsProxy != k.proxyProtocol() {
+	if s.protocol == corev1.ProtocolTCP && s.acceptsProxyHeader != k.usesProxyProtocol() {
 		s.notes.NotConverted(key, "it is not served, because the PROXY protocol is on for all TCP ports of a Gateway "+
 			"or for none. Give this port a Gateway of its own")
 		return
@@ -86,8 +86,8 @@ func (c *conversion) readStream(k *controller, s *stream, key, value string) {
 	k.streams = append(k.streams, s)
 }
 
-// isReserved reports whether ingress-nginx uses a port itself.
-func (w workload) isReserved(port int32) bool {
+// isReservedPort reports whether ingress-nginx uses a port itself.
+func (w workload) isReservedPort(port int32) bool {
 	for flag, usual := range map[string]string{"http-port": "80", "https-port": "443", "healthz-port": "10254",
 		"ssl-passthrough-proxy-port": "442", "default-server-port": "8181", "profiler-port": "10245",
 		"status-port": "10246", "stream-port": "10247"} {
@@ -99,8 +99,8 @@ func (w workload) isReserved(port int32) bool {
 }
 
 func (c *conversion) findStreamBackend(s *stream, service, port string) error {
-	s.backend.Namespace, s.backend.Service = qualified(service, "")
-	spec, _ := c.service(s.backend.Namespace, &networkingv1.IngressServiceBackend{Name: s.backend.Service})
+	s.backend.Namespace, s.backend.Service = splitRef(service, "")
+	spec, _ := c.lookupService(s.backend.Namespace, &networkingv1.IngressServiceBackend{Name: s.backend.Service})
 	number, _ := strconv.ParseUint(port, 10, 16)
 	i := slices.IndexFunc(spec.Ports, func(p corev1.ServicePort) bool {
 		return cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol && (p.Name == port || p.Port == int32(number))
@@ -109,22 +109,22 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 	case spec.Type == corev1.ServiceTypeExternalName:
 		return errors.New("a route cannot lead to an ExternalName. Create a Service with an EndpointSlice")
 	case i >= 0:
-		s.number, s.backend.Name = spec.Ports[i].Port, spec.Ports[i].Name
-	case number == 0 || s.sendsProxy: // The policy for the PROXY header needs the name of the port.
+		s.backendPort, s.backend.Name = spec.Ports[i].Port, spec.Ports[i].Name
+	case number == 0 || s.sendsProxyHeader: // The policy for the PROXY header needs the name of the port.
 		return fmt.Errorf("the input lacks the port %s of the Service %s. Add it", port, service)
 	default:
-		s.number = int32(number)
+		s.backendPort = int32(number)
 	}
 	return nil
 }
 
-// exposeStream gives a port of the controller's Service to the stream that it leads to. It reports whether there is
-// one.
+// exposeStream adds a port of the controller's Service to the stream that the port forwards to. It reports whether it
+// found that stream.
 func (k *controller) exposeStream(p corev1.ServicePort) bool {
 	for _, s := range k.streams {
-		if s.protocol == cmp.Or(p.Protocol, corev1.ProtocolTCP) && s.target == k.targetOf(p) &&
+		if s.protocol == cmp.Or(p.Protocol, corev1.ProtocolTCP) && s.listenPort == k.targetPort(p) &&
 			(s.protocol == corev1.ProtocolUDP || p.Port != 80 && p.Port != 443) {
-			s.ports = append(s.ports, p.Port)
+			s.exposedPorts = append(s.exposedPorts, p.Port)
 			return true
 		}
 	}
@@ -135,59 +135,60 @@ func (k *controller) exposeStream(p corev1.ServicePort) bool {
 func (k *controller) exposeStreamsOnNodes() {
 	for _, s := range k.streams {
 		if k.hostNetwork {
-			s.ports = []int32{s.target}
+			s.exposedPorts = []int32{s.listenPort}
 		}
 		for _, p := range k.ports {
-			if !k.hostNetwork && onAllAddresses(p) && p.ContainerPort == s.target &&
+			if !k.hostNetwork && isOnAllAddresses(p) && p.ContainerPort == s.listenPort &&
 				cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol {
-				s.ports = append(s.ports, p.HostPort)
+				s.exposedPorts = append(s.exposedPorts, p.HostPort)
 			}
 		}
 	}
 }
 
-// noteStreamSnippet remembers the first Ingress with a stream-snippet. ingress-nginx pastes them all into the one block
-// that has the TCP and UDP services.
-func (c *conversion) noteStreamSnippet(ing *ingress) {
-	if c.streamSnippet == "" && ing.own("stream-snippet") {
-		c.streamSnippet = ing.object.String()
+// recordStreamSnippet remembers the first Ingress with a stream-snippet. ingress-nginx pastes all stream-snippets into
+// the single block that holds the TCP and UDP services.
+func (c *conversion) recordStreamSnippet(ing *ingress) {
+	if c.streamSnippetOwner == "" && ing.isSet("stream-snippet") {
+		c.streamSnippetOwner = ing.object.String()
 	}
 }
 
-// assignStreams attaches the TCP and UDP services to the first Gateway that has no settings of its own.
+// assignStreams attaches the TCP and UDP services to the first Gateway without a TLS profile.
 func (c *conversion) assignStreams(all []*ingress) {
-	if c.controller.own("stream-snippet") {
-		c.streamSnippet = "the ConfigMap"
+	if c.controller.isSet("stream-snippet") {
+		c.streamSnippetOwner = "the ConfigMap"
 	}
 	for _, ing := range all {
-		c.noteStreamSnippet(ing)
+		c.recordStreamSnippet(ing)
 	}
-	served := withoutRefused(c.controller.streams, c.whyClosed)
-	if slices.ContainsFunc(served, func(s *stream) bool { return s.sendsProxy }) {
-		served = withoutRefused(served, c.findPortUsers(all, served).conflict)
+	served := filterStreams(c.controller.streams, c.whyUnsafeToExpose)
+	if slices.ContainsFunc(served, func(s *stream) bool { return s.sendsProxyHeader }) {
+		served = filterStreams(served, c.findPortUsers(all, served).proxyHeaderConflict)
 	}
 	if len(served) == 0 {
 		return
 	}
-	g := c.plainGateway()
-	room := maxListeners - g.ownListeners()
-	g.streams = withoutRefused(served, func(s *stream) string {
-		if len(s.ports) > room {
+	g := c.gatewayWithoutProfile()
+	room := maxListeners - g.countOwnListeners()
+	g.streams = filterStreams(served, func(s *stream) string {
+		if len(s.exposedPorts) > room {
 			return fmt.Sprintf("a Gateway has at most %d listeners. Add a ListenerSet and a route", maxListeners)
 		}
-		room -= len(s.ports)
+		room -= len(s.exposedPorts)
 		return ""
 	})
 	for _, s := range g.streams {
-		s.notes.Different(fmt.Sprint(s.target), streamDifferences[s.protocol])
+		s.notes.Different(fmt.Sprint(s.listenPort), streamDifferences[s.protocol])
 	}
 }
 
-// withoutRefused reports and leaves out the streams for which why gives a reason.
-func withoutRefused(all []*stream, why func(*stream) string) (served []*stream) {
+// filterStreams returns the streams for which why returns "". It reports each other stream as not converted, with the
+// reason from why.
+func filterStreams(all []*stream, why func(*stream) string) (served []*stream) {
 	for _, s := range all {
 		if reason := why(s); reason != "" {
-			s.notes.NotConverted(fmt.Sprint(s.target), "it is not served, because "+reason)
+			s.notes.NotConverted(fmt.Sprint(s.listenPort), "it is not served, because "+reason)
 		} else {
 			served = append(served, s)
 		}
@@ -195,48 +196,49 @@ func withoutRefused(all []*stream, why func(*stream) string) (served []*stream) 
 	return served
 }
 
-// whyClosed says why a listener for a stream could admit clients that nginx does not, or returns "".
-func (c *conversion) whyClosed(s *stream) string {
+// whyUnsafeToExpose returns the reason why a listener for a stream could admit clients that nginx does not, or "".
+func (c *conversion) whyUnsafeToExpose(s *stream) string {
 	k := c.controller
 	switch {
-	case s.ports == nil && slices.ContainsFunc(k.ports, s.isBoundAt):
+	case s.exposedPorts == nil && slices.ContainsFunc(k.ports, s.isBoundToHostIP):
 		return "its hostPort is open only on its hostIP. If more clients may reach it, add a listener and a route"
-	case s.ports == nil:
+	case s.exposedPorts == nil:
 		return "the Service of ingress-nginx has no port for it. If clients reach it in another way, add a listener " +
 			"and a route"
-	case c.streamSnippet != "":
-		return "the stream-snippet of " + c.streamSnippet + " may restrict all TCP and UDP services. Remove it from " +
-			"the input if it does not, or add a listener, a route and a policy"
-	case s.protocol == corev1.ProtocolUDP && k.balancer.allowed != nil:
+	case c.streamSnippetOwner != "":
+		return "the stream-snippet of " + c.streamSnippetOwner + " may restrict all TCP and UDP services. Remove it " +
+			"from the input if it does not, or add a listener, a route and a policy"
+	case s.protocol == corev1.ProtocolUDP && k.balancer.sourceRanges != nil:
 		return "no AccessPolicy can apply loadBalancerSourceRanges to UDP. If your load balancer does, add a " +
 			"listener and a route"
 	}
 	return ""
 }
 
-// isBoundAt reports whether a port of the pods opens the stream on one address of the node.
-func (s *stream) isBoundAt(p corev1.ContainerPort) bool {
-	return p.ContainerPort == s.target && p.HostPort != 0 && !onAllAddresses(p)
+// isBoundToHostIP reports whether a container port exposes the stream on only one address of the node.
+func (s *stream) isBoundToHostIP(p corev1.ContainerPort) bool {
+	return p.ContainerPort == s.listenPort && p.HostPort != 0 && !isOnAllAddresses(p)
 }
 
-// plainGateway returns the first Gateway without a profile, which it adds if there is none.
-func (c *conversion) plainGateway() *gateway {
-	if i := slices.IndexFunc(c.gateways, func(g *gateway) bool { return g.profile == profile{} }); i >= 0 {
+// gatewayWithoutProfile returns the first Gateway without a TLS profile. It adds a Gateway if there is none.
+func (c *conversion) gatewayWithoutProfile() *gateway {
+	if i := slices.IndexFunc(c.gateways, func(g *gateway) bool { return g.tlsProfile == tlsProfile{} }); i >= 0 {
 		return c.gateways[i]
 	}
-	return c.newGateway(&class{name: c.controller.class()}, profile{}, nil)
+	return c.newGateway(&ingressClass{name: c.controller.class()}, tlsProfile{}, nil)
 }
 
 func (s *stream) listenerName(port int32) string {
 	return fmt.Sprintf("%s-%d", strings.ToLower(string(s.protocol)), port)
 }
 
-// streamListeners returns the listeners of the streams. Each takes routes only from the namespace of its backend.
+// streamListeners returns the listeners for the streams. Each listener accepts routes only from its backend's
+// namespace.
 func (g *gateway) streamListeners() (out []Map) {
 	for _, s := range g.streams {
-		for _, port := range s.ports {
+		for _, port := range s.exposedPorts {
 			out = append(out, Map{"name": s.listenerName(port), "protocol": s.protocol, "port": port,
-				"allowedRoutes": routesFrom([]string{s.backend.Namespace})})
+				"allowedRoutes": allowedRoutesFrom([]string{s.backend.Namespace})})
 		}
 	}
 	return out
@@ -246,33 +248,33 @@ func (c *conversion) writeStreams(g *gateway) {
 	var listeners []Map
 	for _, s := range g.streams {
 		var parents []Map
-		for _, port := range s.ports {
+		for _, port := range s.exposedPorts {
 			parents = append(parents, Map{"name": g.name, "namespace": g.namespace,
 				"sectionName": s.listenerName(port)})
 			listeners = append(listeners, convert.Target("Gateway", g.name, s.listenerName(port)))
 		}
-		c.once(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.Namespace,
-			fmt.Sprint(s.backend.Service, "-", s.target), Map{"parentRefs": parents,
-				"rules": []Map{{"backendRefs": []Map{{"name": s.backend.Service, "port": s.number}}}}})
-		if s.sendsProxy {
-			c.servicePolicies.Of(s.backend, s.notes, c.name)["proxyProtocol"] = "V1"
+		c.addOnce(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.Namespace,
+			fmt.Sprint(s.backend.Service, "-", s.listenPort), Map{"parentRefs": parents,
+				"rules": []Map{{"backendRefs": []Map{{"name": s.backend.Service, "port": s.backendPort}}}}})
+		if s.sendsProxyHeader {
+			c.servicePolicies.Of(s.backend, s.notes, c.uniqueName)["proxyProtocol"] = "V1"
 		}
 	}
 	c.exemptStreams(g, listeners)
 }
 
-// exemptStreams replaces the Gateway's policy on some listeners, since nginx blocks only HTTP requests. The ranges of
-// the load balancer still apply, and so does a policy that denies everything.
+// exemptStreams overrides the Gateway's AccessPolicy on the stream listeners, because nginx blocks only HTTP requests.
+// The load balancer's source ranges still apply, and so does a policy that denies all requests.
 func (c *conversion) exemptStreams(g *gateway, listeners []Map) {
 	k := c.controller
-	if len(k.access()) == 0 || len(k.denials) > 0 {
+	if len(k.accessSpec()) == 0 || len(k.denials) > 0 {
 		return
 	}
 	for targets := range slices.Chunk(listeners, maxTargets) {
 		spec := Map{"targetRefs": targets, "public": true}
-		if k.balancer.allowed != nil {
-			spec = Map{"targetRefs": targets, "addresses": Map{"allow": k.balancer.allowed}}
+		if k.balancer.sourceRanges != nil {
+			spec = Map{"targetRefs": targets, "addresses": Map{"allow": k.balancer.sourceRanges}}
 		}
-		c.once(k.notes, convert.Fleetgate, "AccessPolicy", g.namespace, g.name+"-streams", spec)
+		c.addOnce(k.notes, convert.FleetgateAPI, "AccessPolicy", g.namespace, g.name+"-streams", spec)
 	}
 }

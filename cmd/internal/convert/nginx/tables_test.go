@@ -35,41 +35,41 @@ func TestEverythingDocumentedHasAVerdict(t *testing.T) {
 	}
 }
 
-var fateNames = map[fate]string{denies: "denies", lost: "not converted", needless: "no effect", different: "different",
-	exact: "exact"}
+var fateNames = map[support]string{denies: "denies", lost: "not converted", noEffect: "no effect",
+	different: "different", exact: "exact"}
 
-func tableOf(head, quote string, entries []entry) string {
+func tableOf(head, quote string, entries []tableEntry) string {
 	rows := [][]string{{head, "verdict", "what it becomes, how that differs, or what to do"}}
 	for _, e := range entries {
 		names, note := quote+strings.Join(strings.Fields(e.names), "`, `")+quote, readme.Plain(e.note)
 		if quote == "" {
 			names = e.names
 		}
-		if e.harmless != "" && !e.converted() && e.fate != needless {
-			note += ". `" + e.harmless + "` needs nothing"
+		if e.harmlessValue != "" && !e.isConverted() && e.support != noEffect {
+			note += ". `" + e.harmlessValue + "` needs nothing"
 		}
-		rows = append(rows, []string{names, fateNames[e.fate], note})
+		rows = append(rows, []string{names, fateNames[e.support], note})
 	}
 	return readme.Table(rows)
 }
 
 func TestDocs(t *testing.T) {
 	const page = "../../../../deploy/docs/from-ingress-nginx.md"
-	n := map[fate]int{}
+	n := map[support]int{}
 	all := slices.Clone(annotations)
 	for i, e := range all {
-		if slices.Contains(differsAsNothing, e.names) {
+		if slices.Contains(noticeableWhenDropped, e.names) {
 			all[i].note += ". The report lists it as a difference"
 		}
 	}
 	for _, e := range annotationsByName {
-		n[e.fate]++
+		n[e.support]++
 	}
 	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d are converted: %d exactly, "+
 		"and %d with a difference.\n%d need no conversion, %d are not converted, and %d deny.\n\n",
-		len(annotationsByName), n[exact]+n[different], n[exact], n[different], n[needless], n[lost], n[denies])
-	all = append(all, removed)
+		len(annotationsByName), n[exact]+n[different], n[exact], n[different], n[noEffect], n[lost], n[denies])
+	all = append(all, removedAnnotations)
 	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", all))
 	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeys))
-	readme.Generated(t, page, "defaults", tableOf("default", "", silentDefaults))
+	readme.Generated(t, page, "defaults", tableOf("default", "", implicitDefaults))
 }

@@ -10,24 +10,24 @@ import (
 	"strings"
 )
 
-// traffic is how the requests and responses of an Ingress are treated.
+// traffic holds the settings for the requests and responses of an Ingress.
 type traffic struct {
-	policy            Map // fields of its TrafficPolicy
-	request, response edits
-	cors              Map
-	mirror            Map
-	host              string // Host header that the backend gets, "" = the client's
-	retry             Map
-	retriesAll        bool   // also POST and PATCH, after a status
-	cookie            string // name of the session cookie, "" = no affinity
-	persistence       bool   // sessions use sessionPersistence, and not a hash
+	policy             Map // fields of the TrafficPolicy
+	request, response  headerEdits
+	cors               Map
+	mirror             Map
+	host               string // Host header for the backend; "" keeps the client's
+	retry              Map
+	retryNonIdempotent bool   // POST and PATCH are also retried after an error status
+	cookie             string // name of the session cookie; "" without affinity
+	usesPersistence    bool   // affinity uses sessionPersistence instead of consistent hashing
 }
 
 func (c *conversion) readTraffic(ing *ingress) {
 	t := &ing.traffic
 	t.policy = trafficPolicy(ing.settings)
 	maps.Copy(t.policy, ing.snippetPolicy())
-	if ing.flag("disable-proxy-intercept-errors", false) {
+	if ing.boolean("disable-proxy-intercept-errors", false) {
 		t.policy["errorPages"] = []Map{}
 	}
 	readHashKey(ing)
@@ -36,19 +36,19 @@ func (c *conversion) readTraffic(ing *ingress) {
 	t.cors = readCORS(ing)
 	t.request = slices.Clone(c.controller.request)
 	for _, s := range ing.snippets {
-		t.request = slices.Concat(slices.DeleteFunc(slices.Clone(s.input), ing.access.replaces), t.request)
+		t.request = slices.Concat(slices.DeleteFunc(slices.Clone(s.inputEdits), ing.access.authSetsHeader), t.request)
 		t.response = append(t.response, s.response...)
-		if !strings.HasPrefix(ing.protocol(), "GRPC") {
+		if !strings.HasPrefix(ing.backendProtocol(), "GRPC") {
 			t.request = append(t.request, s.request...) // nginx has other directives for gRPC
 		}
 	}
-	t.response = append(t.response, c.headersIn(ing.settings, "custom-headers", ing.namespace)...)
+	t.response = append(t.response, c.readHeaderConfigMap(ing.settings, "custom-headers", ing.namespace)...)
 	t.host = strings.ToLower(ing.text("upstream-vhost"))
-	if isOwnHost(t.host) {
+	if isHostVariable(t.host) {
 		t.host = ""
 	} else if t.host != "" && !validHost(t.host) {
 		t.host = ""
-		ing.lose("upstream-vhost", "a route can set a hostname, but no port or variable, so the backend gets the "+
+		ing.markLost("upstream-vhost", "a route can set a hostname, but no port or variable, so the backend gets the "+
 			"client's Host. Add a URLRewrite")
 	}
 	if target := ing.text("mirror-target"); target != "" && !strings.EqualFold(ing.text("mirror-request-body"), "off") {
@@ -63,16 +63,16 @@ func trafficPolicy(s *settings) Map {
 	policy := Map{}
 	if m := bodySize.FindStringSubmatch(s.text("proxy-body-size")); m != nil {
 		policy["maxRequestBody"] = m[1] + map[string]string{"k": "Ki", "m": "Mi", "g": "Gi"}[strings.ToLower(m[2])]
-	} else if s.own("proxy-body-size") {
-		s.lose("proxy-body-size", "it is no size of nginx, such as 8m, so the default applies. Correct it")
+	} else if s.isSet("proxy-body-size") {
+		s.markLost("proxy-body-size", "it is no size of nginx, such as 8m, so the default applies. Correct it")
 	}
 	if seconds := s.number("proxy-connect-timeout", 0); seconds > 0 {
-		policy["connectTimeout"] = duration(min(seconds, 120))
+		policy["connectTimeout"] = formatDuration(min(seconds, 120))
 		if seconds > 120 {
-			s.differs("proxy-connect-timeout", "it is 2 minutes, the longest that Fleetgate allows")
+			s.markDifferent("proxy-connect-timeout", "it is 2 minutes, the longest that Fleetgate allows")
 		}
 	}
-	if s.own("proxy-read-timeout") || s.own("proxy-send-timeout") {
+	if s.isSet("proxy-read-timeout") || s.isSet("proxy-send-timeout") {
 		policy["streamIdleTimeout"] = idleTimeout(s)
 	}
 	switch s.text("load-balance") {
@@ -81,7 +81,7 @@ func trafficPolicy(s *settings) Map {
 	case "ewma":
 		policy["loadBalancing"] = Map{"type": "LeastRequest"}
 	default:
-		s.invalid("load-balance", "round_robin or ewma")
+		s.markInvalid("load-balance", "round_robin or ewma")
 	}
 	if pages := errorPages(s); pages != nil {
 		policy["errorPages"] = pages
@@ -89,18 +89,19 @@ func trafficPolicy(s *settings) Map {
 	return policy
 }
 
-// idleTimeout ignores the default of the send timeout: the read timeout is what ends a request to a silent backend.
+// idleTimeout returns the streamIdleTimeout, which is the longer of the read and send timeouts. It ignores the send
+// timeout's default, because the read timeout ends a request to a silent backend.
 func idleTimeout(s *settings) string {
-	return duration(max(1, s.number("proxy-read-timeout", 60), s.number("proxy-send-timeout", 0)))
+	return formatDuration(max(1, s.number("proxy-read-timeout", 60), s.number("proxy-send-timeout", 0)))
 }
 
 func errorPages(s *settings) []Map {
 	var codes []int
-	for _, item := range split(s.text("custom-http-errors")) {
+	for _, item := range splitList(s.text("custom-http-errors")) {
 		if code, _ := strconv.Atoi(item); code >= 400 && code <= 599 && len(codes) < 40 {
 			codes = append(codes, code)
 		} else {
-			s.lose("custom-http-errors", "a page replaces up to 40 statuses from 400 to 599. Remove the others")
+			s.markLost("custom-http-errors", "a page replaces up to 40 statuses from 400 to 599. Remove the others")
 		}
 	}
 	if codes == nil {
@@ -123,51 +124,53 @@ func readHashKey(ing *ingress) {
 	case m != nil:
 		by = Map{"type": map[string]string{"cookie": "Cookie", "arg": "QueryParameter"}[m[1]], "name": m[2]}
 	default:
-		ing.lose("upstream-hash-by", "requests are hashed by one header, cookie or query parameter, or by their "+
+		ing.markLost("upstream-hash-by", "requests are hashed by one header, cookie or query parameter, or by their "+
 			"address. Choose one in loadBalancing of the TrafficPolicy")
 		return
 	}
 	ing.traffic.policy["loadBalancing"] = Map{"type": "ConsistentHash", "by": by}
 }
 
-// readAffinity prefers a hash of the cookie, which needs no experimental CRD, and is rebalanced as in nginx.
+// readAffinity converts cookie affinity. It prefers consistent hashing of the cookie, which needs no experimental CRD
+// and rebalances sessions as nginx does.
 func readAffinity(ing *ingress) {
 	if ing.text("affinity") != "cookie" {
-		ing.invalid("affinity", "cookie")
+		ing.markInvalid("affinity", "cookie")
 		return
 	}
 	t := &ing.traffic
-	t.cookie = cmp.Or(ing.checked("session-cookie-name", cookieName), "INGRESSCOOKIE")
+	t.cookie = cmp.Or(ing.validText("session-cookie-name", cookieName), "INGRESSCOOKIE")
 	sameSite := strings.ToLower(ing.text("session-cookie-samesite"))
 	persistent := ing.text("affinity-mode") == "persistent"
-	path := cmp.Or(ing.checked("session-cookie-path", cookiePath), "/")
-	secure := ing.flag("session-cookie-secure", false)
-	t.persistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite == ""
-	if sameSite == "none" || sameSite == "lax" && t.persistence {
-		ing.lose("session-cookie-samesite", "browsers do not send the cookie with all requests from other sites. "+
+	path := cmp.Or(ing.validText("session-cookie-path", cookiePath), "/")
+	secure := ing.boolean("session-cookie-secure", false)
+	t.usesPersistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite == ""
+	if sameSite == "none" || sameSite == "lax" && t.usesPersistence {
+		ing.markLost("session-cookie-samesite", "browsers do not send the cookie with all requests from other sites. "+
 			"Hash by a cookie that the backend sets")
 	}
-	if !t.persistence {
+	if !t.usesPersistence {
 		t.policy["loadBalancing"] = Map{"type": "ConsistentHash",
-			"by": Map{"type": "Cookie", "name": t.cookie, "lifetime": duration(min(ing.cookieLifetime(), 9600*3600))}}
+			"by": Map{"type": "Cookie", "name": t.cookie,
+				"lifetime": formatDuration(min(ing.cookieLifetime(), 9600*3600))}}
 	}
 }
 
-// cookieLifetime returns seconds, or 0 for the browser's session.
+// cookieLifetime returns the cookie's lifetime in seconds, or 0 if the cookie lasts for the browser session.
 func (ing *ingress) cookieLifetime() int {
 	return cmp.Or(ing.number("session-cookie-max-age", 0), ing.number("session-cookie-expires", 0))
 }
 
 func sessionPersistence(l *location) Map {
-	path := l.written
+	path := l.originalPath
 	if literalPrefix(path) != path || !cookiePath.MatchString(path) {
 		path = "/"
 	}
-	path = cmp.Or(l.ingress.checked("session-cookie-path", cookiePath), path)
+	path = cmp.Or(l.ingress.validText("session-cookie-path", cookiePath), path)
 	cookie := Map{"name": l.ingress.traffic.cookie, "path": path}
 	out := Map{"type": "Cookie", "cookie": cookie}
 	if seconds := l.ingress.cookieLifetime(); seconds > 0 {
-		out["absoluteTimeout"], cookie["lifetimeType"] = duration(seconds), "Permanent"
+		out["absoluteTimeout"], cookie["lifetimeType"] = formatDuration(seconds), "Permanent"
 	}
 	return out
 }
@@ -191,7 +194,7 @@ func readRetry(ing *ingress) {
 		retry["codes"] = distinct(codes)
 	}
 	ing.traffic.retry = retry
-	ing.traffic.retriesAll = ing.inherited.flag("retry-non-idempotent", false) ||
+	ing.traffic.retryNonIdempotent = ing.inherited.boolean("retry-non-idempotent", false) ||
 		slices.Contains(conditions, "non_idempotent")
 }
 
@@ -201,24 +204,24 @@ var (
 )
 
 func readCORS(ing *ingress) Map {
-	if !ing.flag("enable-cors", false) {
+	if !ing.boolean("enable-cors", false) {
 		return nil
 	}
 	list := func(key, otherwise string, valid func(string) bool) []string {
-		items := split(cmp.Or(ing.text(key), otherwise))
+		items := splitList(cmp.Or(ing.text(key), otherwise))
 		if slices.Contains(items, "*") {
 			return []string{"*"}
 		}
 		return slices.DeleteFunc(items, func(item string) bool {
 			if !valid(item) {
-				ing.lose(key, "the CORS filter cannot have "+item+". Correct it, or answer CORS in the backend")
+				ing.markLost(key, "the CORS filter cannot have "+item+". Correct it, or answer CORS in the backend")
 			}
 			return !valid(item)
 		})
 	}
 	origins := list("cors-allow-origin", "*", corsOrigin.MatchString)
-	if key := "cors-allow-origin"; ing.own(key) && !ing.judged[key] && !strings.Contains(ing.text(key), "*.") {
-		ing.judge(key, verdicts[exact], "")
+	if key := "cors-allow-origin"; ing.isSet(key) && !ing.hasVerdict[key] && !strings.Contains(ing.text(key), "*.") {
+		ing.recordVerdict(key, verdictBySupport[exact], "")
 	}
 	cors := Map{"allowOrigins": origins, "maxAge": max(1, ing.number("cors-max-age", 1728000)),
 		"allowMethods": list("cors-allow-methods", "GET, PUT, POST, DELETE, PATCH, OPTIONS", func(method string) bool {
@@ -229,8 +232,9 @@ func readCORS(ing *ingress) Map {
 	if exposed := list("cors-expose-headers", "", headerName.MatchString); len(exposed) > 0 {
 		cors["exposeHeaders"] = exposed
 	}
-	// Browsers refuse credentials with nginx's "*". Envoy names the origin instead, which would admit them.
-	if ing.flag("cors-allow-credentials", true) && !slices.Contains(origins, "*") {
+	// Browsers refuse credentials when nginx answers "*". Envoy echoes the origin instead, which would allow
+	// credentials.
+	if ing.boolean("cors-allow-credentials", true) && !slices.Contains(origins, "*") {
 		cors["allowCredentials"] = true
 	}
 	return cors
@@ -239,12 +243,13 @@ func readCORS(ing *ingress) Map {
 func (c *conversion) readMirror(ing *ingress, target string) {
 	u, err := url.Parse(strings.TrimSuffix(target, "$request_uri"))
 	if err != nil || strings.Trim(u.RequestURI(), "/") != "" {
-		ing.lose("mirror-target", "a copy has the path of its request. Add a RequestMirror if that suits the mirror")
+		ing.markLost("mirror-target", "a copy has the path of its request. Add a RequestMirror if that suits "+
+			"the mirror")
 		return
 	}
-	ref, err := c.backendAt(ing, u, ing.routeKind())
+	ref, err := c.backendForURL(ing, u, ing.routeKind())
 	if err != nil {
-		ing.lose("mirror-target", err.Error())
+		ing.markLost("mirror-target", err.Error())
 	}
 	ing.traffic.mirror = ref
 }

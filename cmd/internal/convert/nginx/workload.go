@@ -22,22 +22,22 @@ type workload struct {
 	podLabels   labels.Set
 	ports       []corev1.ContainerPort
 	hostNetwork bool
-	version     []int // major and minor; nil if the image's tag does not tell
+	version     []int // major and minor; nil if the image tag does not show them
 }
 
-// imageVersion matches the tags of ingress-nginx's own images. Vendors number theirs in other ways.
+// imageVersion matches the tags of the official ingress-nginx images. Vendors use other version schemes.
 var imageVersion = regexp.MustCompile(`ingress-nginx[/-]controller[-\w]*:v(\d+)\.(\d+)\.`)
 
-// atLeast reports whether the input shows a version from the given one on.
-func (w workload) atLeast(version ...int) bool { return slices.Compare(w.version, version) >= 0 }
+// versionAtLeast reports whether the controller is known to have the given version or a later one.
+func (w workload) versionAtLeast(version ...int) bool { return slices.Compare(w.version, version) >= 0 }
 
-// enabled reports whether a flag is switched on.
-func (w workload) enabled(flag string) bool {
+// flagEnabled reports whether a boolean flag of the controller is true.
+func (w workload) flagEnabled(flag string) bool {
 	on, _ := strconv.ParseBool(w.args[flag])
 	return on
 }
 
-func (w workload) found() bool { return w.args != nil }
+func (w workload) exists() bool { return w.args != nil }
 
 func (w workload) class() string { return cmp.Or(w.args["ingress-class"], defaultClass) }
 
@@ -52,33 +52,34 @@ func (c *conversion) workloads() []convert.Object {
 	return slices.Concat(c.in.All("apps", "Deployment"), c.in.All("apps", "DaemonSet"))
 }
 
-// hasWorkload reports whether the input has any ingress-nginx.
+// hasWorkload reports whether the input contains any ingress-nginx workload.
 func (c *conversion) hasWorkload() bool {
-	return slices.ContainsFunc(c.workloads(), func(o convert.Object) bool { return readWorkload(o).found() })
+	return slices.ContainsFunc(c.workloads(), func(o convert.Object) bool { return readWorkload(o).exists() })
 }
 
-// findWorkload returns the workload that serves the classes.
+// findWorkload returns the ingress-nginx workload that serves the classes to convert. It returns an error if the choice
+// is ambiguous.
 func (c *conversion) findWorkload() (found workload, _ error) {
 	for _, o := range c.workloads() {
 		w := readWorkload(o)
-		chosen := slices.ContainsFunc(c.IngressClasses, func(class string) bool { return c.serves(w, class) })
-		if !w.found() || c.ConfigMap.Name != "" && w.args["configmap"] != c.ConfigMap.String() ||
+		chosen := slices.ContainsFunc(c.IngressClasses, func(class string) bool { return c.servesClass(w, class) })
+		if !w.exists() || c.ConfigMap.Name != "" && w.args["configmap"] != c.ConfigMap.String() ||
 			c.ConfigMap.Name == "" && len(c.IngressClasses) > 0 && !chosen {
 			continue
 		}
-		if found.found() && w.args["configmap"] != found.args["configmap"] {
+		if found.exists() && w.args["configmap"] != found.args["configmap"] {
 			return workload{}, fmt.Errorf("both %s and %s run ingress-nginx. Convert one at a time: pass "+
 				"--ingress-class %s or %s, each with a --gateway of its own. If they share a class, pass --configmap",
 				found, o, c.classOf(found), c.classOf(w))
 		}
-		if !found.found() || chosen {
+		if !found.exists() || chosen {
 			found = w
 		}
 	}
 	return found, nil
 }
 
-// readWorkload returns a zero workload if the object runs something else.
+// readWorkload parses a Deployment or a DaemonSet. It returns a zero workload if the object does not run ingress-nginx.
 func readWorkload(o convert.Object) workload {
 	var in struct {
 		Spec struct {
@@ -102,14 +103,15 @@ func readWorkload(o convert.Object) workload {
 	for _, container := range pod.Spec.Containers {
 		if words := slices.Concat(container.Command, container.Args); slices.Contains(words,
 			"/nginx-ingress-controller") {
-			w := workload{o, flagsIn(words, o.GetNamespace()), labels.Set{}, container.Ports, pod.Spec.HostNetwork, nil}
+			w := workload{o, parseFlags(words, o.GetNamespace()), labels.Set{}, container.Ports,
+				pod.Spec.HostNetwork, nil}
 			if m := imageVersion.FindStringSubmatch(container.Image); m != nil {
 				major, _ := strconv.Atoi(m[1])
 				minor, _ := strconv.Atoi(m[2])
 				w.version = []int{major, minor}
 			}
 			for key, value := range pod.Metadata.Labels {
-				w.podLabels[key] = scalar(value)
+				w.podLabels[key] = scalarText(value)
 			}
 			return w
 		}
@@ -117,7 +119,7 @@ func readWorkload(o convert.Object) workload {
 	return workload{}
 }
 
-func flagsIn(words []string, namespace string) map[string]string {
+func parseFlags(words []string, namespace string) map[string]string {
 	args := map[string]string{}
 	for i, word := range words {
 		name, value, joined := strings.Cut(word, "=")
@@ -132,7 +134,7 @@ func flagsIn(words []string, namespace string) map[string]string {
 	return args
 }
 
-// classController returns the controller that an IngressClass names, or "" if the input lacks it.
+// classController returns the controller that an IngressClass names, or "" if the input lacks the IngressClass.
 func (c *conversion) classController(class string) (controller string) {
 	if o, ok := c.in.Get(ingressGroup, "IngressClass", "", class); ok {
 		controller, _, _ = unstructured.NestedString(o.Object, "spec", "controller")
@@ -140,29 +142,30 @@ func (c *conversion) classController(class string) (controller string) {
 	return controller
 }
 
-// serves reports whether the input shows that the workload serves a class.
-func (c *conversion) serves(w workload, class string) bool {
-	if w.enabled("ingress-class-by-name") && w.class() == class {
+// servesClass reports whether the input shows that the workload serves a class.
+func (c *conversion) servesClass(w workload, class string) bool {
+	if w.flagEnabled("ingress-class-by-name") && w.class() == class {
 		return true
 	}
 	if controller := c.classController(class); controller != "" {
-		return w.found() && controller == cmp.Or(w.args["controller-class"], "k8s.io/ingress-nginx")
+		return w.exists() && controller == cmp.Or(w.args["controller-class"], "k8s.io/ingress-nginx")
 	}
-	return w.found() && w.class() == class
+	return w.exists() && w.class() == class
 }
 
 // classOf returns the name of a class that the workload serves.
 func (c *conversion) classOf(w workload) string {
 	for _, o := range c.in.All(ingressGroup, "IngressClass") {
-		if c.serves(w, o.GetName()) {
+		if c.servesClass(w, o.GetName()) {
 			return o.GetName()
 		}
 	}
 	return w.class()
 }
 
-// watches reports whether the workload reads the Ingresses of a namespace. known is false if the input cannot tell.
-func (c *conversion) watches(w workload, namespace string) (watched, known bool) {
+// watchesNamespace reports whether the workload reads the Ingresses of a namespace. known is false if the input cannot
+// tell.
+func (c *conversion) watchesNamespace(w workload, namespace string) (watched, known bool) {
 	if only := w.args["watch-namespace"]; only != "" {
 		return only == namespace, !strings.Contains(only, "$")
 	}
@@ -175,9 +178,9 @@ func (c *conversion) watches(w workload, namespace string) (watched, known bool)
 	return known && selector.Matches(labels.Merge(o.GetLabels(), name)), known
 }
 
-// hides reports whether --watch-namespace may keep ingress-nginx from seeing the Services and ConfigMaps of a
-// namespace, and then records that as the verdict on a field. The selector of namespaces concerns only Ingresses.
-func (w workload) hides(namespace string, notes *convert.Notes, field string) bool {
+// reportIfUnwatched reports whether --watch-namespace may hide the Services and ConfigMaps of a namespace from
+// ingress-nginx. If so, it records that as the verdict for field. --watch-namespace-selector affects only Ingresses.
+func (w workload) reportIfUnwatched(namespace string, notes *convert.Notes, field string) bool {
 	switch only := w.args["watch-namespace"]; {
 	case only == "" || only == namespace:
 		return false
@@ -190,17 +193,18 @@ func (w workload) hides(namespace string, notes *convert.Notes, field string) bo
 	return true
 }
 
-// onAllAddresses reports whether a port is open on all addresses of the node.
-func onAllAddresses(p corev1.ContainerPort) bool {
+// isOnAllAddresses reports whether a container port has a host port that is open on all addresses of the node.
+func isOnAllAddresses(p corev1.ContainerPort) bool {
 	return p.HostPort != 0 && slices.Contains([]string{"", "0.0.0.0", "::"}, p.HostIP)
 }
 
-// opensHTTPOnNodes reports whether the pods serve HTTP or HTTPS on their nodes, and neither on one address only.
+// opensHTTPOnNodes reports whether the pods expose HTTP or HTTPS on their nodes, with neither port bound to a single
+// address.
 func (w workload) opensHTTPOnNodes() bool {
 	open := false
 	for _, p := range w.ports {
 		if p.HostPort != 0 && w.schemeOf(corev1.ServicePort{Port: p.ContainerPort}) != "" {
-			open = onAllAddresses(p)
+			open = isOnAllAddresses(p)
 			if !open {
 				break
 			}

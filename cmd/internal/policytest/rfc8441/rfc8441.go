@@ -1,7 +1,8 @@
-// Package rfc8441 lets the HTTP/2 servers of a test accept WebSockets. Import it for that effect.
+// Package rfc8441 lets the HTTP/2 servers of a test accept WebSockets. Import it for its side effect.
 //
-// The only switch of net/http is in the environment, which it reads while it is initialized. This package comes first:
-// it needs nothing but os, and Go initializes the packages that are ready in the order of their paths.
+// net/http enables the feature only through GODEBUG, which it reads during its own initialization. This package is
+// initialized earlier: it imports only os, and Go initializes the packages that are ready in the order of their import
+// paths.
 package rfc8441
 
 import "os"

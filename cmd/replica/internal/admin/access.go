@@ -13,18 +13,18 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// Users authenticates and authorizes the owners of bearer tokens, as installation.Authorizer does.
-type Users interface {
+// Authorizer authenticates and authorizes the owners of bearer tokens. installation.Authorizer implements it.
+type Authorizer interface {
 	Check(ctx context.Context, token, method, path string) error
 	Name(ctx context.Context, token string) (string, error)
 }
 
-// probes can be requested without credentials. Such requests get only a status code: the body may name replicas and
-// volumes, and is only for clients that may read the view.
-var probes = []string{"/livez", "/readyz", "/healthz"}
+// probePaths lists the paths that need no credentials. The response body may name replicas and volumes, so only clients
+// that may read /v1/view get it. All other clients get only the status code.
+var probePaths = []string{"/livez", "/readyz", "/healthz"}
 
-// tokenOf returns the bearer token of a request, "" = none.
-func tokenOf(req *http.Request) string {
+// bearerToken returns the request's bearer token, or "" if it has none.
+func bearerToken(req *http.Request) string {
 	scheme, token, _ := strings.Cut(req.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
@@ -32,13 +32,13 @@ func tokenOf(req *http.Request) string {
 	return strings.TrimSpace(token)
 }
 
-// withToken passes on probes, and requests whose bearer token authorizes them.
-func withToken(h http.Handler, users Users) http.Handler {
+// requireToken wraps h so that it receives only probes, and requests that their bearer token authorizes.
+func requireToken(h http.Handler, users Authorizer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		token := tokenOf(req)
-		if slices.Contains(probes, req.URL.Path) {
+		token := bearerToken(req)
+		if slices.Contains(probePaths, req.URL.Path) {
 			if token == "" || users.Check(req.Context(), token, http.MethodGet, "/v1/view") != nil {
-				w = statusOnly{w}
+				w = statusOnlyWriter{w}
 			}
 			h.ServeHTTP(w, req)
 			return
@@ -51,11 +51,12 @@ func withToken(h http.Handler, users Users) http.Handler {
 			return
 		}
 		method, path := req.Method, req.URL.Path
-		if method == http.MethodPost && path == "/v1/plan" { // so that CI needs no right to POST
+		// Authorize a plan like a read, so that CI needs no permission to POST.
+		if method == http.MethodPost && path == "/v1/plan" {
 			method, path = http.MethodGet, "/v1/explain"
 		}
 		if err := users.Check(req.Context(), token, method, path); err != nil {
-			err = denial(err)
+			err = authError(err)
 			http.Error(w, err.Error(), statusOf(err))
 			return
 		}
@@ -63,8 +64,8 @@ func withToken(h http.Handler, users Users) http.Handler {
 	})
 }
 
-// denial gives an error of Users its status.
-func denial(err error) error {
+// authError wraps an error from an Authorizer with the matching HTTP status.
+func authError(err error) error {
 	switch {
 	case errors.Is(err, installation.ErrUnauthenticated):
 		return Errorf(http.StatusUnauthorized, "%w", err)
@@ -74,47 +75,49 @@ func denial(err error) error {
 	return Errorf(http.StatusServiceUnavailable, "the home cluster did not answer the authentication request: %w", err)
 }
 
-// statusOnly drops the body of a response.
-type statusOnly struct{ http.ResponseWriter }
+// statusOnlyWriter discards the body of a response.
+type statusOnlyWriter struct{ http.ResponseWriter }
 
-func (statusOnly) Write(b []byte) (int, error) { return len(b), nil }
+func (statusOnlyWriter) Write(b []byte) (int, error) { return len(b), nil }
 
-// user is who makes a request.
+// user identifies the sender of a request.
 type user struct {
-	owner  string // of the token; "" = the port authenticates nobody
-	stated string // by the client, which can state any name
+	tokenOwner  string // empty if the admin port does not authenticate clients
+	claimedName string // sent by the client, and not verified
 }
 
-// String returns the name for the history. A stated name counts only where no token names a person: people whose
-// kubeconfig has no token share one ServiceAccount.
+// String returns the user's name for the history. The claimed name is used only if the token does not identify a
+// person. People whose kubeconfig has no token all share one ServiceAccount.
 func (u user) String() string {
-	stated := shortened(u.stated, 64)
-	if stated != "" && strings.HasSuffix(u.owner, ":fleetgate-cli") {
+	stated := truncate(u.claimedName, 64)
+	if stated != "" && strings.HasSuffix(u.tokenOwner, ":fleetgate-cli") {
 		return stated + " (as fleetgate-cli)"
 	}
-	return cmp.Or(u.owner, stated)
+	return cmp.Or(u.tokenOwner, stated)
 }
 
-// shortened returns valid UTF-8 of at most n bytes.
-func shortened(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
+// truncate shortens s to at most n bytes of valid UTF-8.
+func truncate(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
-// identify returns who makes the request. An action is refused if the owner of its token cannot be named.
-func (c *call) identify() (u user, err error) {
-	u.stated, _ = url.PathUnescape(c.req.Header.Get(api.UserHeader)) // "" if it is malformed
-	if c.users == nil {
+// identifyUser returns the sender of the request. If the token's owner cannot be determined, it returns an error, and
+// the action is refused.
+func (c *call) identifyUser() (u user, err error) {
+	u.claimedName, _ = url.PathUnescape(c.req.Header.Get(api.UserHeader)) // "" if it is malformed
+	if c.authorizer == nil {
 		return u, nil
 	}
-	if u.owner, err = c.users.Name(c.req.Context(), tokenOf(c.req)); err != nil {
-		return u, denial(err)
+	if u.tokenOwner, err = c.authorizer.Name(c.req.Context(), bearerToken(c.req)); err != nil {
+		return u, authError(err)
 	}
 	return u, nil
 }
 
 type userKey struct{}
 
-// User returns who asks for a Change, given its context and the name that its body states, if any.
+// User returns the name of the user who requested a Mutation. ctx is the Mutation's context, and stated is the user
+// name in the request body, if any.
 func User(ctx context.Context, stated string) string {
 	u, _ := ctx.Value(userKey{}).(user)
-	u.stated = cmp.Or(stated, u.stated)
+	u.claimedName = cmp.Or(stated, u.claimedName)
 	return u.String()
 }

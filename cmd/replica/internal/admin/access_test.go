@@ -41,7 +41,7 @@ func (cluster) Name(_ context.Context, token string) (string, error) {
 // TestAdminPortAuthenticates: in a cluster every pod can reach the admin port, which shows the names and addresses of
 // all clusters.
 func TestAdminPortAuthenticates(t *testing.T) {
-	h := withToken(hello, cluster{})
+	h := requireToken(hello, cluster{})
 	for _, c := range []struct {
 		method, path, authorization string
 		want                        int

@@ -12,25 +12,26 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The functions of this file word the actions of operators for the history.
+// The functions in this file describe operators' actions for the history.
 
-func onReplica(id, note string) Action { return Action{Kind: "Replica", Name: id, Note: note} }
-func onGroup(note string) Action       { return Action{Kind: "Installation", Note: note} }
+func replicaAction(id, note string) Action { return Action{Kind: "Replica", Name: id, Note: note} }
+func groupAction(note string) Action       { return Action{Kind: "Installation", Note: note} }
 
-func onCluster(name, note string) Action {
+func clusterAction(name, note string) Action {
 	return Action{Cluster: name, Kind: "Cluster", Name: name, Note: note}
 }
 
-// RecordedByTheStore describes no action: the command of a rollback adds its own entry, with the user's name.
-func RecordedByTheStore(api.RollbackRequest) Action { return Action{} }
+// DescribeRollback returns an empty Action, because the store's rollback command adds its own history entry with the
+// user's name.
+func DescribeRollback(api.RollbackRequest) Action { return Action{} }
 
-// Released describes a confirmation of held deletions.
-func Released(q api.ReleaseRequest) Action {
-	return onCluster(q.Cluster, "released held deletions: "+strings.Join(q.IDs, ", "))
+// DescribeRelease describes the confirmation of deletions that were held back.
+func DescribeRelease(q api.ReleaseRequest) Action {
+	return clusterAction(q.Cluster, "released held deletions: "+strings.Join(q.IDs, ", "))
 }
 
-// Placed describes the move of a shard.
-func Placed(q api.PlaceRequest) Action {
+// DescribePlacement describes the move of a shard.
+func DescribePlacement(q api.PlaceRequest) Action {
 	a := Action{Kind: "Shard", Name: fmt.Sprint(q.Shard), Note: "moved to " + q.Replica}
 	if q.Replica == "" {
 		a.Note = "let the leader choose its replica"
@@ -38,102 +39,105 @@ func Placed(q api.PlaceRequest) Action {
 	return a
 }
 
-// Drained describes the beginning or the end of a replica's maintenance.
-func Drained(q api.DrainRequest) Action {
+// DescribeReplicaDrain describes the start or the end of a replica's drain.
+func DescribeReplicaDrain(q api.DrainRequest) Action {
 	if q.Drained {
-		return onReplica(q.Replica, "drained")
+		return replicaAction(q.Replica, "drained")
 	}
-	return onReplica(q.Replica, "no longer drained")
+	return replicaAction(q.Replica, "no longer drained")
 }
 
-// Transferred describes a transfer of leadership.
-func Transferred(q api.TransferRequest) Action { return onReplica(q.Replica, "made the leader") }
+// DescribeTransfer describes a transfer of leadership.
+func DescribeTransfer(q api.TransferRequest) Action {
+	return replicaAction(q.Replica, "made the leader")
+}
 
-// LogLevelSet describes a change of log levels.
-func LogLevelSet(q api.LogLevelRequest) Action {
+// DescribeLogLevel describes a change of log levels.
+func DescribeLogLevel(q api.LogLevelRequest) Action {
 	note := "set the log level to " + q.Level
 	if q.Seconds > 0 && q.Level != api.ConfiguredLevel {
 		note += fmt.Sprint(" for ", time.Duration(q.Seconds)*time.Second)
 	}
 	if q.Replica == "" {
-		return onGroup(note)
+		return groupAction(note)
 	}
-	return onReplica(q.Replica, note)
+	return replicaAction(q.Replica, note)
 }
 
-// Finished describes the end of an upgrade.
-func Finished(q api.FinishRequest) Action {
+// DescribeUpgradeFinish describes the end of an upgrade.
+func DescribeUpgradeFinish(q api.FinishRequest) Action {
 	if q.Force {
-		return onGroup("finished the upgrade, with --force")
+		return groupAction("finished the upgrade, with --force")
 	}
-	return onGroup("finished the upgrade")
+	return groupAction("finished the upgrade")
 }
 
-// FleetSet describes a change of the proxies that count for a Gateway, which `fleetgate dev` makes all the time.
-func FleetSet(q api.FleetRequest) Action {
+// DescribeFleetChange describes a change to the list of a Gateway's proxies. The action is routine, because `fleetgate
+// dev` makes this change frequently.
+func DescribeFleetChange(q api.FleetRequest) Action {
 	cluster, namespace, name := record.SplitName(q.Name)
 	return Action{Cluster: cluster, Kind: "Fleet", Name: namespace + "/" + name, Routine: true,
 		Note: "set its proxies: " + cmp.Or(strings.Join(q.Proxies, ", "), "none")}
 }
 
-// KeyRotated describes the beginning of a rotation.
-func KeyRotated(q api.RotateKeyRequest) Action {
+// DescribeKeyRotation describes the start of a key rotation.
+func DescribeKeyRotation(q api.RotateKeyRequest) Action {
 	return Action{Kind: "Key", Name: q.Name, Note: "began its rotation"}
 }
 
-// BackedUp describes a backup.
-func BackedUp(q api.BackupRequest) Action {
+// DescribeBackup describes a backup.
+func DescribeBackup(q api.BackupRequest) Action {
 	if q.Stale {
-		return onGroup("took a backup, with --stale")
+		return groupAction("took a backup, with --stale")
 	}
-	return onGroup("took a backup")
+	return groupAction("took a backup")
 }
 
-// Restored describes a restore.
-var Restored = onGroup("restored a backup")
+// RestoreAction describes the restore of a backup.
+var RestoreAction = groupAction("restored a backup")
 
-// Registered describes a registration, unless that is a dry run.
-func Registered(q api.RegisterRequest) Action {
+// DescribeRegistration describes the registration of a member cluster. It returns an empty Action for a dry run.
+func DescribeRegistration(q api.RegisterRequest) Action {
 	if q.DryRun {
 		return Action{}
 	}
-	return onCluster(q.Cluster, "registered")
+	return clusterAction(q.Cluster, "registered")
 }
 
-// OnCluster returns a function that describes a request about a member cluster with a note.
-func OnCluster(note string) func(api.ClusterRequest) Action {
-	return func(q api.ClusterRequest) Action { return onCluster(q.Cluster, note) }
+// ClusterDescriber returns a function that describes any request about a member cluster with the given note.
+func ClusterDescriber(note string) func(api.ClusterRequest) Action {
+	return func(q api.ClusterRequest) Action { return clusterAction(q.Cluster, note) }
 }
 
-// ClusterDrained describes the drain of a member cluster, or its end.
-func ClusterDrained(q api.ClusterDrainRequest) Action {
+// DescribeClusterDrain describes the drain of a member cluster, or its end.
+func DescribeClusterDrain(q api.ClusterDrainRequest) Action {
 	if q.Percent == 0 {
-		return onCluster(q.Cluster, "no longer drained")
+		return clusterAction(q.Cluster, "no longer drained")
 	}
-	return onCluster(q.Cluster, fmt.Sprintf("drained by %d%%", q.Percent))
+	return clusterAction(q.Cluster, fmt.Sprintf("drained by %d%%", q.Percent))
 }
 
-// ClusterLabelled describes a change of the labels of a member cluster.
-func ClusterLabelled(q api.ClusterLabelRequest) Action {
+// DescribeClusterLabels describes a change of the labels of a member cluster.
+func DescribeClusterLabels(q api.ClusterLabelRequest) Action {
 	note := strings.TrimSpace("labelled " + labels.Set(q.Set).String())
 	for _, name := range q.Remove {
 		note += " " + name + "-"
 	}
-	return onCluster(q.Cluster, note)
+	return clusterAction(q.Cluster, note)
 }
 
-// EdgeRequested describes a request about edge replicas.
-func EdgeRequested(q api.EdgeRequest) Action {
+// DescribeEdgeRequest describes a request about edge replicas.
+func DescribeEdgeRequest(q api.EdgeRequest) Action {
 	if q.Remove {
-		return onCluster(q.Cluster, "ended the use of edge replicas")
+		return clusterAction(q.Cluster, "ended the use of edge replicas")
 	}
-	return onCluster(q.Cluster, "got the manifests of edge replicas")
+	return clusterAction(q.Cluster, "got the manifests of edge replicas")
 }
 
-// VoterRequested describes a request about a voter.
-func VoterRequested(q api.VoterRequest) Action {
+// DescribeVoterRequest describes a request about a voter.
+func DescribeVoterRequest(q api.VoterRequest) Action {
 	if q.Remove {
-		return onCluster(q.Cluster, "no longer allows a voter")
+		return clusterAction(q.Cluster, "no longer allows a voter")
 	}
-	return onCluster(q.Cluster, "got the manifests of a voter")
+	return clusterAction(q.Cluster, "got the manifests of a voter")
 }

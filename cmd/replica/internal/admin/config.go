@@ -10,7 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/redact"
 )
 
-// Config returns the resources of a fleet that a query selects, without their secrets.
+// Config returns the Envoy resources of a fleet that match the query, with secrets redacted.
 func (r Inspector) Config(ctx context.Context, q api.ConfigQuery) (_ []api.EnvoyResource, err error) {
 	found := []api.EnvoyResource{}
 	for _, served := range r.Serving.Assembled().Resources(q.Fleet) {

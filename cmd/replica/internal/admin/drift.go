@@ -16,14 +16,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// recordReader returns a record of the store, nil = there is none.
+// recordReader returns a record from the store, or nil if the record does not exist.
 type recordReader func(record.Key) (*store.Record, error)
 
-// drift returns the objects that are not served alike in all member clusters that have their namespace, sorted by
-// namespace, kind and name. If the query selects something whose namespace only one cluster has, all clusters count.
-func drift(ctx context.Context, state *assemble.State, get recordReader, q api.HistoryQuery) ([]api.Drift, error) {
-	objects := map[record.Key]bool{}       // without their cluster
-	spaces := map[string]map[string]bool{} // the clusters that have a namespace
+// findDrift returns the objects that differ between the member clusters that have the object's namespace, sorted by
+// namespace, kind and name. If the query gives a namespace or name, and only one cluster has the object's namespace,
+// findDrift compares all clusters.
+func findDrift(ctx context.Context, state *assemble.State, get recordReader, q api.HistoryQuery) ([]api.Drift, error) {
+	objects := map[record.Key]bool{}       // keys with Cluster cleared
+	spaces := map[string]map[string]bool{} // for each namespace, the clusters that have it
 	for _, k := range state.Keys(record.KindNamespace, record.KindRoute, record.KindGateway, record.KindListenerSet,
 		record.KindPolicy) {
 		if spaces[k.Namespace] == nil {
@@ -64,32 +65,33 @@ func drift(ctx context.Context, state *assemble.State, get recordReader, q api.H
 // variant is a version of an object, with the clusters that serve it.
 type variant struct {
 	changes.Version
-	hash     string // of the content in the first of the clusters
-	print    string
-	degraded bool
-	clusters []string
+	hash        string // the content hash in the first cluster
+	fingerprint string
+	degraded    bool
+	clusters    []string
 }
 
 // variantOf returns the variant that a cluster serves.
-func variantOf(state *assemble.State, k record.Key, served assemble.InEffect, words wordings) (v variant, err error) {
+func variantOf(state *assemble.State, k record.Key, served assemble.InEffect,
+	words settingTexts) (v variant, err error) {
 	v.Cluster, v.hash, v.degraded = k.Cluster, served.Hash, served.Degraded
 	v.Payload, err = record.Marshal(served.Value)
 	if err == nil {
-		v.Payload, err = words.align(state, k, v.Payload)
+		v.Payload, err = words.normalize(state, k, v.Payload)
 	}
 	if err == nil {
-		v.print, err = v.Fingerprint(k.Kind)
+		v.fingerprint, err = v.Fingerprint(k.Kind)
 	}
 	return v, err
 }
 
-// driftOf compares what some clusters serve of one object.
+// driftOf compares the versions of one object that the given clusters serve.
 func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []string) (out api.Drift, err error) {
 	out.Kind, out.Namespace, out.Name = translate.ObjectOf(k)
 	out.Outdated = map[string]string{}
 	var variants []variant
 	var missing []string
-	words := wordings{}
+	words := settingTexts{}
 	for _, k.Cluster = range clusters {
 		served, ok := state.InEffect("", k)
 		if !ok {
@@ -105,7 +107,9 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 		if err != nil {
 			return out, err
 		}
-		i := slices.IndexFunc(variants, func(w variant) bool { return w.print == v.print && w.degraded == v.degraded })
+		i := slices.IndexFunc(variants, func(w variant) bool {
+			return w.fingerprint == v.fingerprint && w.degraded == v.degraded
+		})
 		if i < 0 {
 			i, variants = len(variants), append(variants, v)
 		}
@@ -117,7 +121,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
 	out.Same = variants[0].clusters
 	for _, v := range variants[1:] {
-		details := across(k.Kind, variants[0].withSpec(state, get, k, words), v.withSpec(state, get, k, words))
+		details := compareVariants(k.Kind, variants[0].withSpec(state, get, k, words), v.withSpec(state, get, k, words))
 		out.Others = append(out.Others,
 			api.DriftGroup{Clusters: v.clusters, Differences: changes.Lines(details), Details: details})
 	}
@@ -127,9 +131,9 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	return out, nil
 }
 
-// withSpec returns the variant of a route with its payload from the store, because the state keeps no specs. If the
-// store no longer has that content, the variant stays as it is.
-func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key, words wordings) variant {
+// withSpec returns a route's variant with the payload from the store, because the assembled state does not keep specs.
+// If the store no longer has that content, it returns v unchanged.
+func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key, words settingTexts) variant {
 	k.Cluster = v.Cluster
 	if k.Kind != record.KindRoute {
 		return v
@@ -138,18 +142,18 @@ func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key,
 	if err != nil || r == nil {
 		return v
 	}
-	for _, c := range []*store.Content{&r.Cur, r.Prev, converge.Served(r)} {
+	for _, c := range []*store.Content{&r.Cur, r.Prev, converge.ServedContent(r)} {
 		if c == nil || c.Hash != v.hash {
 			continue
 		}
-		if payload, err := words.align(state, k, c.Payload); err == nil {
+		if payload, err := words.normalize(state, k, c.Payload); err == nil {
 			v.Payload = payload
 		}
 	}
 	return v
 }
 
-func across(kind record.Kind, a, b variant) []changes.Difference {
+func compareVariants(kind record.Kind, a, b variant) []changes.Difference {
 	out, err := changes.CompareAcross(kind, a.Version, b.Version)
 	switch {
 	case err != nil:

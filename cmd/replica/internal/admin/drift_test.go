@@ -25,7 +25,7 @@ func TestDriftOfARouteNamesTheFieldsOfItsSpec(t *testing.T) {
 		stored[k] = &store.Record{Cur: content}
 		state.Apply([]assemble.Change{{Key: k, Cur: &assemble.Content{Content: content, Index: 1}}})
 	}
-	found, err := drift(t.Context(), state, func(k record.Key) (*store.Record, error) { return stored[k], nil },
+	found, err := findDrift(t.Context(), state, func(k record.Key) (*store.Record, error) { return stored[k], nil },
 		api.HistoryQuery{})
 	if err != nil || len(found) != 1 ||
 		!slices.Equal(found[0].Others[0].Differences, []string{"rules[0].backendRefs[0].name: v1 -> v2"}) {
@@ -78,7 +78,7 @@ func TestDrift(t *testing.T) {
 		{api.HistoryQuery{Namespace: "own"}, []string{alone}},
 		{api.HistoryQuery{Namespace: "elsewhere"}, nil},
 	} {
-		found, err := drift(t.Context(), state, noRecords, c.q)
+		found, err := findDrift(t.Context(), state, noRecords, c.q)
 		if err != nil {
 			t.Fatal(err)
 		}

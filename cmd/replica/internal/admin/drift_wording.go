@@ -10,18 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// wordings has the first text that was seen for each setting of a policy. The records of two member clusters may be
-// from releases that word the same setting differently, so the specs of the policies decide whether settings are equal.
-type wordings map[specifiedSetting]string
+// settingTexts holds the first display text that was seen for each policy setting. The records of two member clusters
+// may come from releases that word the same setting differently. Settings are therefore compared by their policies'
+// specs.
+type settingTexts map[settingKey]string
 
-// specifiedSetting identifies a setting by the part of a spec that it describes.
-type specifiedSetting struct {
+// settingKey identifies a setting by the part of the policy's spec that it describes.
+type settingKey struct {
 	field, spec string
-	nth         int // among the policy's settings of that field
+	ordinal     int // position among the policy's settings for the same field
 }
 
-// align returns the payload of a record, with the known texts for the settings of its policies.
-func (w wordings) align(state *assemble.State, k record.Key, payload []byte) ([]byte, error) {
+// normalize returns a record's payload with the text of each policy setting replaced by the first text seen for it.
+func (w settingTexts) normalize(state *assemble.State, k record.Key, payload []byte) ([]byte, error) {
 	value, err := record.Decode(k.Kind, payload)
 	policies := record.PoliciesIn(value)
 	if err != nil || len(policies) == 0 {
@@ -37,7 +38,7 @@ func (w wordings) align(state *assemble.State, k record.Key, payload []byte) ([]
 		seen := map[string]int{}
 		for i, s := range a.Settings {
 			member, _, _ := strings.Cut(strings.TrimPrefix(s.Field, "report."), ".")
-			id := specifiedSetting{s.Field, string(members[member]), seen[s.Field]}
+			id := settingKey{s.Field, string(members[member]), seen[s.Field]}
 			seen[s.Field]++
 			if text, known := w[id]; known {
 				a.Settings[i].Value = text

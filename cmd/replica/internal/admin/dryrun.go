@@ -15,7 +15,8 @@ func (c *call) actionContext(ctx context.Context, by user) context.Context {
 	return group.WithDryRun(ctx, c.dryRun)
 }
 
-// respondToDryRun reports an action that has passed its checks, with what it has answered so far.
+// respondToDryRun responds to a dry run that has passed its checks. The response describes the action, and includes the
+// answer that the handler produced before it stopped.
 func (c *call) respondToDryRun(a Action, answer any) error {
 	out := api.DryRun{APIVersion: api.Version, Kind: "DryRun"}
 	if a.Note != "" {

@@ -1,6 +1,6 @@
-// Package admin serves the admin port of a replica. A table of endpoints says what the port answers. From that table
-// come the routes, the OpenAPI description and the manual's reference, and a row that changes something has to say how
-// the history records it.
+// Package admin serves the admin port of a replica. A table of endpoints defines the API. The HTTP routes, the OpenAPI
+// description and the manual's reference page are all generated from that table. Every endpoint that changes state must
+// specify how the history records the change.
 package admin
 
 import (
@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-// Endpoint is a row of the table.
+// Endpoint describes one endpoint of the admin API.
 type Endpoint struct {
-	Route      string // method and path, as a pattern of http.ServeMux
-	Needs      Permission
-	About      string // in Markdown
-	Parameters Parameters
-	Requires   []string // the fields of the body that must have a value
-	Handler    Handler
-	// Serial makes the requests of this endpoint wait for each other, because each can cost much.
+	Route          string // method and path, as a pattern of http.ServeMux
+	Role           Permission
+	Doc            string // in Markdown
+	Parameters     Parameters
+	RequiredFields []string // the body fields that must have a value
+	Handler        Handler
+	// Serial makes the endpoint handle one request at a time, because each request can be expensive.
 	Serial  bool
-	MaxBody int64 // of a body in JSON, in bytes; 0 = 1 MiB
+	MaxBody int64 // size limit of a JSON body in bytes; 0 means 1 MiB
 }
 
 // Method returns the HTTP method of the endpoint.
@@ -31,24 +31,25 @@ func (e Endpoint) Method() string { method, _, _ := strings.Cut(e.Route, " "); r
 // Path returns the path of the endpoint.
 func (e Endpoint) Path() string { _, path, _ := strings.Cut(e.Route, " "); return path }
 
-// Permission is the least ClusterRole that allows a request. The home cluster's RBAC decides, not this value.
+// Permission names the least privileged ClusterRole that allows a request. It is only documentation: the home cluster's
+// RBAC makes the decision.
 type Permission string
 
-// The permissions.
+// The permissions that an endpoint can require.
 const (
 	Probe   Permission = "nothing"
 	View    Permission = "fleetgate-view"
 	Operate Permission = "fleetgate-operate"
 )
 
-// Parameters are those of a URL's query.
+// Parameters is a list of URL query parameters.
 type Parameters []Parameter
 
-// Parameter describes a parameter of a URL's query.
+// Parameter describes a URL query parameter.
 type Parameter struct {
-	Name, About string
-	Type        Type
-	Required    bool
+	Name, Doc string
+	Type      Type
+	Required  bool
 }
 
 // Type is the type of a parameter.
@@ -63,45 +64,46 @@ const (
 	Time // RFC 3339
 )
 
-// Handler answers the requests of an endpoint. The functions that return one derive its types from their arguments.
+// Handler handles the requests of an endpoint. Its constructors derive the request and response types from their
+// arguments.
 type Handler struct {
-	serve        func(*call) error
-	body, answer content
-	changes      bool
-	paged        bool
-	describe     func(body any) Action // nil = it records no action
+	serve          func(*call) error
+	body, response content
+	mutates        bool
+	paged          bool
+	describeAction func(body any) Action // nil if the handler records no action
 }
 
-// content describes a request body or an answer. The zero value means that there is none.
+// content describes the body of a request or response. The zero value means that there is no body.
 type content struct {
 	mediaType string
-	of        reflect.Type // nil = it is not JSON
+	goType    reflect.Type // nil if the body is not JSON
 }
 
 const jsonType = "application/json"
 
-// None is the answer of an endpoint that responds with the status 204.
+// None is the response type of an endpoint that returns 204 No Content.
 type None struct{}
 
-func jsonOf[T any]() content {
+func jsonContent[T any]() content {
 	if t := reflect.TypeFor[T](); t != reflect.TypeFor[None]() {
 		return content{jsonType, t}
 	}
 	return content{}
 }
 
-// Body returns the type of the request body, nil if it has none in JSON.
-func (h Handler) Body() reflect.Type { return h.body.of }
+// Body returns the type of the request body, or nil if the endpoint takes no JSON body.
+func (h Handler) Body() reflect.Type { return h.body.goType }
 
 // Changes reports whether the handler carries out an operator's action.
-func (h Handler) Changes() bool { return h.changes }
+func (h Handler) Changes() bool { return h.mutates }
 
-// Action returns what the history records for a request with a body, which has the type Body.
+// Action returns the action that the history records for a request body. body must have the type that Body returns.
 func (h Handler) Action(body any) Action {
-	if h.describe == nil {
+	if h.describeAction == nil {
 		return Action{}
 	}
-	return h.describe(body)
+	return h.describeAction(body)
 }
 
 // Get returns the handler of a GET without parameters.
@@ -110,9 +112,10 @@ func Get[A any](read func(context.Context) (A, error)) Handler {
 		func(ctx context.Context, _ None) (A, error) { return read(ctx) })
 }
 
-// Query returns the handler of a GET. parse gets the URL's query, and its errors are for the author of the request.
+// Query returns the handler of a GET with parameters. parse receives the URL's query, and its errors are returned to
+// the client with status 400.
 func Query[Q, A any](parse func(string) (Q, error), read func(context.Context, Q) (A, error)) Handler {
-	return Handler{answer: jsonOf[A](), serve: func(c *call) error {
+	return Handler{response: jsonContent[A](), serve: func(c *call) error {
 		q, err := parse(c.req.URL.RawQuery)
 		if err != nil {
 			return Errorf(http.StatusBadRequest, "%w", err)
@@ -121,10 +124,10 @@ func Query[Q, A any](parse func(string) (Q, error), read func(context.Context, Q
 	}}
 }
 
-// Paged is like Query, for a list of which read returns one page. If it also returns a token, the header Link has the
-// URL of the next page (RFC 8288), with the token as the parameter "continue".
+// Paged is like Query, but read returns one page of a list. If read also returns a token, the Link header holds the URL
+// of the next page (RFC 8288), with the token in the parameter "continue".
 func Paged[Q, T any](parse func(string) (Q, error), read func(context.Context, Q) ([]T, string, error)) Handler {
-	return Handler{answer: jsonOf[[]T](), paged: true, serve: func(c *call) error {
+	return Handler{response: jsonContent[[]T](), paged: true, serve: func(c *call) error {
 		return Query(parse, func(ctx context.Context, q Q) ([]T, error) {
 			items, token, err := read(ctx, q)
 			if token != "" {
@@ -137,9 +140,9 @@ func Paged[Q, T any](parse func(string) (Q, error), read func(context.Context, Q
 	}}
 }
 
-// Inquiry returns the handler of a POST that changes nothing.
-func Inquiry[Q, A any](read func(context.Context, Q) (A, error)) Handler {
-	return Handler{body: jsonOf[Q](), answer: jsonOf[A](), serve: func(c *call) error {
+// ReadOnlyPost returns the handler of a POST that changes nothing.
+func ReadOnlyPost[Q, A any](read func(context.Context, Q) (A, error)) Handler {
+	return Handler{body: jsonContent[Q](), response: jsonContent[A](), serve: func(c *call) error {
 		var q Q
 		if err := c.decode(&q); err != nil {
 			return err
@@ -148,12 +151,14 @@ func Inquiry[Q, A any](read func(context.Context, Q) (A, error)) Handler {
 	}}
 }
 
-// Change returns the handler of a POST that changes something. If do succeeds, the history gets the action that
-// describe returns. do must limit its own time: it goes on if the client disconnects, so that no action is carried out
-// without being recorded. If group.IsDryRun is true of its context, it must stop before it changes anything.
-func Change[Q, A any](do func(context.Context, Q) (A, error), describe func(Q) Action) Handler {
+// Mutation returns the handler of a POST that changes state. If do succeeds, the action that describe returns is
+// recorded in the history.
+//
+// do must set its own timeout. It keeps running if the client disconnects, so that no action is carried out without
+// being recorded. If group.IsDryRun(ctx) is true, do must return before it changes anything.
+func Mutation[Q, A any](do func(context.Context, Q) (A, error), describe func(Q) Action) Handler {
 	serve := func(c *call) error {
-		by, err := c.identify()
+		by, err := c.identifyUser()
 		if err != nil {
 			return err
 		}
@@ -162,9 +167,9 @@ func Change[Q, A any](do func(context.Context, Q) (A, error), describe func(Q) A
 			return err
 		}
 		var answer A
-		err = c.inTurn(func(ctx context.Context) (err error) {
+		err = c.serialize(func(ctx context.Context) (err error) {
 			if answer, err = do(c.actionContext(context.WithoutCancel(ctx), by), q); err == nil && !c.dryRun {
-				c.journal.record(ctx, c.entry(by, describe(q)))
+				c.journal.record(ctx, c.actionCommand(by, describe(q)))
 			}
 			return err
 		})
@@ -176,11 +181,11 @@ func Change[Q, A any](do func(context.Context, Q) (A, error), describe func(Q) A
 		}
 		return c.respond(answer)
 	}
-	return Handler{body: jsonOf[Q](), answer: jsonOf[A](), serve: serve, changes: true,
-		describe: func(q any) Action { return describe(q.(Q)) }}
+	return Handler{body: jsonContent[Q](), response: jsonContent[A](), serve: serve, mutates: true,
+		describeAction: func(q any) Action { return describe(q.(Q)) }}
 }
 
-// Archive is a download that needs temporary space until it is closed.
+// Archive is a downloadable archive that occupies temporary space until it is closed.
 type Archive interface {
 	Archive(io.Writer) error
 	io.Closer
@@ -198,11 +203,11 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 		if err := c.decode(&q); err != nil {
 			return err
 		}
-		by, err := c.identify()
+		by, err := c.identifyUser()
 		if err != nil {
 			return err
 		}
-		return c.inTurn(func(ctx context.Context) error {
+		return c.serialize(func(ctx context.Context) error {
 			archive, err := open(ctx, q)
 			if err != nil {
 				return err
@@ -211,25 +216,25 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 			if c.dryRun {
 				return c.respondToDryRun(describe(q), None{})
 			}
-			c.journal.record(ctx, c.entry(by, describe(q)))
+			c.journal.record(ctx, c.actionCommand(by, describe(q)))
 			_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(transferTimeout))
 			c.w.Header().Set("Content-Type", archiveType)
-			if err := archive.Archive(c.w); err != nil { // the client notices that the archive has no end
+			if err := archive.Archive(c.w); err != nil { // The client notices that the archive is truncated.
 				c.log.Warn("an archive was not sent completely", "to", c.req.RemoteAddr, "err", err)
 			}
 			return nil
 		})
 	}
-	return Handler{body: jsonOf[Q](), answer: content{mediaType: archiveType}, serve: serve, changes: true,
-		describe: func(q any) Action { return describe(q.(Q)) }}
+	return Handler{body: jsonContent[Q](), response: content{mediaType: archiveType}, serve: serve, mutates: true,
+		describeAction: func(q any) Action { return describe(q.(Q)) }}
 }
 
 // Upload returns the handler of a POST whose body is an archive that replaces the replica's state. If accept succeeds,
-// the handler answers and calls restart. The action is recorded after the restart, in the history of the new state.
-// accept must obey group.IsDryRun.
+// the handler responds and calls restart. The action is recorded after the restart, in the history of the new state.
+// accept must not change anything if group.IsDryRun is true.
 func Upload(accept func(context.Context, io.Reader) error, action Action, restart func()) Handler {
 	serve := func(c *call) error {
-		by, err := c.identify()
+		by, err := c.identifyUser()
 		if err == nil {
 			err = accept(c.actionContext(c.req.Context(), by), c.req.Body)
 		}
@@ -239,25 +244,25 @@ func Upload(accept func(context.Context, io.Reader) error, action Action, restar
 		if c.dryRun {
 			return c.respondToDryRun(action, None{})
 		}
-		c.journal.recordAfterRestart(c.entry(by, action))
+		c.journal.recordAfterRestart(c.actionCommand(by, action))
 		c.w.WriteHeader(http.StatusNoContent)
 		_ = http.NewResponseController(c.w).Flush()
 		restart()
 		return nil
 	}
-	return Handler{body: content{mediaType: archiveType}, serve: serve, changes: true,
-		describe: func(any) Action { return action }}
+	return Handler{body: content{mediaType: archiveType}, serve: serve, mutates: true,
+		describeAction: func(any) Action { return action }}
 }
 
-// Raw returns a handler that changes nothing, and writes its own response. It reports errors with http.Error.
+// Raw returns a read-only handler that lets h write the response itself. h must report errors with http.Error.
 func Raw(mediaType string, h http.Handler) Handler {
-	return Handler{answer: content{mediaType: mediaType}, serve: func(c *call) error {
-		return c.inTurn(func(context.Context) error { h.ServeHTTP(c.w, c.req); return nil })
+	return Handler{response: content{mediaType: mediaType}, serve: func(c *call) error {
+		return c.serialize(func(context.Context) error { h.ServeHTTP(c.w, c.req); return nil })
 	}}
 }
 
-// Answering returns a Raw handler with the type of its JSON, that of example.
-func (h Handler) Answering(example any) Handler {
-	h.answer = content{jsonType, reflect.TypeOf(example)}
+// WithResponseType declares that a Raw handler responds with JSON of the same type as example.
+func (h Handler) WithResponseType(example any) Handler {
+	h.response = content{jsonType, reflect.TypeOf(example)}
 	return h
 }

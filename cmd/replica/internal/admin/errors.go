@@ -12,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// Errorf returns an error that a handler answers with an HTTP status. Any other error with a method HTTPStatus has the
-// same effect, and all the rest are answered with 500.
+// Errorf returns an error that makes a handler respond with the given HTTP status. Any error with an HTTPStatus method
+// has the same effect. All other errors result in status 500.
 func Errorf(status int, format string, args ...any) error {
 	return statusError{fmt.Errorf(format, args...), status}
 }
@@ -34,8 +34,8 @@ func statusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-// acceptsJSON reports whether a client names JSON in its header Accept. A wildcard does not count: the command lines of
-// earlier releases print an error's body as it is.
+// acceptsJSON reports whether the Accept header lists JSON explicitly. A wildcard does not count, because the CLIs of
+// earlier releases print the body of an error verbatim.
 func acceptsJSON(h http.Header) bool {
 	for entry := range strings.SplitSeq(strings.Join(h.Values("Accept"), ","), ",") {
 		if kind, parameters, err := mime.ParseMediaType(entry); err == nil && kind == jsonType {
@@ -46,15 +46,16 @@ func acceptsJSON(h http.Header) bool {
 	return false
 }
 
-// jsonErrors converts errors in plain text to api.Error, so that those of net/http and of Raw handlers are covered too.
-type jsonErrors struct {
+// jsonErrorWriter converts plain-text error responses to api.Error. This also covers the errors that net/http and Raw
+// handlers write.
+type jsonErrorWriter struct {
 	http.ResponseWriter
-	status  int // of the error that is being written, 0 = none
+	status  int // status of the error being written, or 0 if there is none
 	message strings.Builder
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (w *jsonErrors) WriteHeader(status int) {
+func (w *jsonErrorWriter) WriteHeader(status int) {
 	if status >= http.StatusBadRequest && strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
 		w.status = status
 		w.Header().Set("Content-Type", jsonType)
@@ -63,18 +64,18 @@ func (w *jsonErrors) WriteHeader(status int) {
 }
 
 // Write implements http.ResponseWriter.
-func (w *jsonErrors) Write(b []byte) (int, error) {
+func (w *jsonErrorWriter) Write(b []byte) (int, error) {
 	if w.status != 0 {
 		return w.message.Write(b)
 	}
 	return w.ResponseWriter.Write(b)
 }
 
-// Unwrap is for http.ResponseController.
-func (w *jsonErrors) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+// Unwrap returns the underlying writer, for http.ResponseController.
+func (w *jsonErrorWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // finish sends the error, if there is one.
-func (w *jsonErrors) finish() {
+func (w *jsonErrorWriter) finish() {
 	if w.status != 0 {
 		_ = json.NewEncoder(w.ResponseWriter).Encode(api.Error{APIVersion: api.Version, Kind: "Error", Code: w.status,
 			Reason:  strings.ReplaceAll(http.StatusText(w.status), " ", ""),

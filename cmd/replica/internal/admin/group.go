@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// Group is what this package needs of a *group.Group.
+// Group is the part of *group.Group that this package uses.
 type Group interface {
 	AskCommitIndex(context.Context) (uint64, error)
 	Propose(context.Context, store.Command) (store.Result, error)
@@ -20,11 +20,12 @@ type Group interface {
 	CallLeader(ctx context.Context, name string, body []byte) ([]byte, error)
 }
 
-// Membership returns the replica's group. While it has none, the error says why, with an HTTP status.
+// Membership returns the replica's group. If the replica is not in a group, it returns an error that has the reason and
+// an HTTP status.
 type Membership func() (Group, error)
 
-// OnLeader returns a function that passes a request in JSON to a call of the leader.
-func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q) (A, error) {
+// ForwardToLeader returns a function that sends its request as JSON to the named call on the leader.
+func ForwardToLeader[Q, A any](member Membership, call string) func(context.Context, Q) (A, error) {
 	return func(ctx context.Context, q Q) (answer A, err error) {
 		g, err := member()
 		if err != nil {
@@ -32,7 +33,7 @@ func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q)
 		}
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		answer, err = exchange[A](q, func(body []byte) ([]byte, error) { return callLeader(ctx, g, call, body) })
+		answer, err = roundTripJSON[A](q, func(body []byte) ([]byte, error) { return callLeader(ctx, g, call, body) })
 		switch {
 		case errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached):
 			return answer, Errorf(http.StatusServiceUnavailable, "%w", err)
@@ -46,12 +47,13 @@ func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q)
 	}
 }
 
-// electionPatience is how long a request waits for a leader. Leadership moves whenever replicas are scaled or restarted.
-const electionPatience = 5 * time.Second
+// leaderWaitTimeout is how long a request waits for a leader. Leadership moves whenever replicas are scaled or
+// restarted.
+const leaderWaitTimeout = 5 * time.Second
 
-// callLeader is g.CallLeader, but outlasts an election. Handlers of calls tolerate being run twice.
+// callLeader is like g.CallLeader, but retries while there is no leader. Call handlers tolerate being run twice.
 func callLeader(ctx context.Context, g Group, call string, body []byte) ([]byte, error) {
-	for deadline := time.Now().Add(electionPatience); ; {
+	for deadline := time.Now().Add(leaderWaitTimeout); ; {
 		out, err := g.CallLeader(ctx, call, body)
 		if !errors.Is(err, group.ErrNoLeader) || time.Now().After(deadline) {
 			return out, err
@@ -64,8 +66,8 @@ func callLeader(ctx context.Context, g Group, call string, body []byte) ([]byte,
 	}
 }
 
-// exchange sends a request in JSON, and decodes the answer.
-func exchange[A any](q any, send func([]byte) ([]byte, error)) (answer A, err error) {
+// roundTripJSON sends a request as JSON, and decodes the response.
+func roundTripJSON[A any](q any, send func([]byte) ([]byte, error)) (answer A, err error) {
 	body, err := json.Marshal(q)
 	if err == nil {
 		body, err = send(body)
@@ -76,7 +78,7 @@ func exchange[A any](q any, send func([]byte) ([]byte, error)) (answer A, err er
 	return answer, err
 }
 
-// ForPeers returns f as the handler of a call between replicas, in JSON.
+// ForPeers wraps f as the handler of a call between replicas, with a JSON request and response.
 func ForPeers[Q, A any](f func(context.Context, Q) (A, error)) func(context.Context, string, []byte) ([]byte, error) {
 	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
 		var q Q

@@ -17,14 +17,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// clockSkew is how much the clocks of replicas may differ. Entries are in the order of the log, and each has the time
-// of the replica that compiled it.
+// clockSkew is how much the clocks of replicas may differ. History entries are in log order, but each entry's time
+// comes from the replica that compiled it.
 const clockSkew = time.Minute
 
-// History returns a page of the changes that a query selects, newest first, and the token of the next page, "" = none.
+// History returns one page of the changes that match a query, newest first. It also returns the token of the next page,
+// or "" on the last page.
 func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api.Change, next string, err error) {
 	db, found := r.Store, []api.Change{}
-	var entries []propagation.Change // in the order of found
+	var entries []propagation.Change // parallel to found
 	if q.Limit == 0 || q.Limit > api.MaxChanges {
 		q.Limit = api.MaxChanges
 	}
@@ -38,9 +39,10 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 		}
 		c := entryOf(p)
 		if !q.Since.IsZero() && p.Time != 0 && c.Time.Before(q.Since) {
-			return p.Action != nil || c.Time.After(q.Since.Add(-clockSkew)) // an action may have waited for a leader
+			// An old action does not end the scan, because it may have waited for a leader before it entered the log.
+			return p.Action != nil || c.Time.After(q.Since.Add(-clockSkew))
 		}
-		if q.Continue > 0 && p.End > q.Continue || !selects(q, c) {
+		if q.Continue > 0 && p.End > q.Continue || !matchesQuery(q, c) {
 			return true
 		}
 		after := payloadOf(became)
@@ -48,10 +50,11 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 			return true
 		}
 		if len(found) == q.Limit {
-			next = fmt.Sprint(p.End) // it is the same on every replica, and entries share their index
+			// Use End as the token: it is the same on every replica, and several entries can share an index.
+			next = fmt.Sprint(p.End)
 			return false
 		}
-		found = append(found, r.withCertificate(described(c, p, after), p.Key, after))
+		found = append(found, r.withCertificate(withDetails(c, p, after), p.Key, after))
 		entries = append(entries, propagation.Change{Index: p.Index, Key: p.Key})
 		return true
 	})
@@ -62,7 +65,7 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	return found, next, nil
 }
 
-// addLiveness adds when changes were live, unless they are about a cluster or the group.
+// addLiveness adds the time at which each change went live. It skips entries about a whole cluster or the group.
 func (r Inspector) addLiveness(ctx context.Context, found []api.Change, entries []propagation.Change) {
 	if r.Liveness == nil || len(found) == 0 {
 		return
@@ -74,7 +77,7 @@ func (r Inspector) addLiveness(ctx context.Context, found []api.Change, entries 
 	}
 }
 
-// entryOf returns an entry of the history, without what has changed.
+// entryOf converts a history entry to an api.Change, without the details of the change.
 func entryOf(p store.Past) api.Change {
 	c := api.Change{Index: p.Index, Cluster: p.Key.Cluster, Action: api.Changed, By: p.By}
 	if p.Time != 0 {
@@ -96,15 +99,15 @@ func entryOf(p store.Past) api.Change {
 	return c
 }
 
-// selects reports whether a query asks for the object of an entry.
-func selects(q api.HistoryQuery, c api.Change) bool {
+// matchesQuery reports whether a history entry passes the query's filters for objects and actions.
+func matchesQuery(q api.HistoryQuery, c api.Change) bool {
 	return cmp.Or(q.Cluster, c.Cluster) == c.Cluster && cmp.Or(q.Namespace, c.Namespace) == c.Namespace &&
 		strings.EqualFold(cmp.Or(q.Kind, c.Kind), c.Kind) && cmp.Or(q.Name, c.Name) == c.Name &&
 		(!q.Actions || c.Operation != "")
 }
 
-// described returns an entry with what has changed. after is the payload that the change wrote.
-func described(c api.Change, p store.Past, after []byte) api.Change {
+// withDetails returns c with a description of what changed. after is the payload that the change wrote.
+func withDetails(c api.Change, p store.Past, after []byte) api.Change {
 	switch {
 	case p.Note != "" && p.Became != nil && p.Rollback != nil:
 		for _, d := range differences(p.Key.Kind, p.Rollback.Content.Payload, after) {
@@ -113,7 +116,7 @@ func described(c api.Change, p store.Past, after []byte) api.Change {
 	case p.Note != "":
 		c.Details = []changes.Difference{{Text: p.Note}}
 	case p.Key.Kind == record.KindSecret && c.Kind == record.AccessPolicy:
-		c.Details = []changes.Difference{{Path: "credentials", Text: credentialsChange(p, after)}}
+		c.Details = []changes.Difference{{Path: "credentials", Text: describeCredentialsChange(p, after)}}
 	case p.Was == nil:
 		c.Action = api.Created
 	case p.Deleted:
@@ -125,8 +128,9 @@ func described(c api.Change, p store.Past, after []byte) api.Change {
 	return c
 }
 
-// credentialsChange describes a change of the sealed credentials of an AccessPolicy, which come and go with its use.
-func credentialsChange(p store.Past, after []byte) string {
+// describeCredentialsChange describes a change to the encrypted credentials of an AccessPolicy. Their record exists
+// only while the policy is in use.
+func describeCredentialsChange(p store.Past, after []byte) string {
 	var s record.Secret
 	switch {
 	case p.Deleted:
@@ -139,26 +143,27 @@ func credentialsChange(p store.Past, after []byte) string {
 	return "changed"
 }
 
-// withCertificate adds the names and the end of the certificate that a change of a Secret wrote, and whether it was
-// valid then. Only the newest payload of a Secret is known.
+// withCertificate adds certificate details to the change of a Secret: the names, the expiry, and whether the
+// certificate was valid at that time. Only the newest payload of a Secret is available.
 func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api.Change {
 	var s record.Secret
-	if c.Kind != "Secret" || len(c.Details) != 1 || r.Open == nil || record.Unmarshal(after, &s) != nil {
+	if c.Kind != "Secret" || len(c.Details) != 1 || r.Decrypt == nil || record.Unmarshal(after, &s) != nil {
 		return c
 	}
-	cert, ok := problems.Unseal(k, &s, r.Open)
+	cert, ok := problems.UnsealCertificate(k, &s, r.Decrypt)
 	if !ok {
 		return c
 	}
 	c.Details[0].Text += ": now " + cert.String()
-	if f := cert.At(c.Time); f != nil && f.Severity == api.SeverityError && !c.Time.IsZero() {
+	if f := cert.FindingAt(c.Time); f != nil && f.Severity == api.SeverityError && !c.Time.IsZero() {
 		c.Details = []changes.Difference{{Type: changes.NewProblem, Text: "new problem: " + f.Message}, c.Details[0]}
 	}
 	c.Differences = changes.Lines(c.Details)
 	return c
 }
 
-// differences describes a change. The history does not keep the payloads of secrets: only the newest one is known.
+// differences describes the change between two payloads. It cannot compare secrets, because only the newest payload of
+// a secret is kept.
 func differences(kind record.Kind, before, after []byte) []changes.Difference {
 	if kind == record.KindSecret {
 		var s record.Secret

@@ -11,77 +11,81 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hostFilter selects the changes that may concern a host. An object without a hostname matches every host, so it is
-// judged by what it is connected to today. Where that is unknown, it is selected.
+// hostFilter selects the changes that may affect a host. An object without a hostname matches every host, so the filter
+// looks at the object's current parents and routes instead. If they are unknown, the change is selected.
 type hostFilter struct {
-	host      string
-	listeners map[record.Key][]record.Listener // of all Gateways and ListenerSets
-	named     bool                             // some route or listener has a hostname that matches
-	used      map[record.Key]bool              // what may serve the host, and its backends, certificates and policies
+	host        string
+	listeners   map[record.Key][]record.Listener // for every Gateway and ListenerSet
+	hostIsNamed bool                             // whether any route or listener has a matching hostname
+	// objects that may serve the host, and their backends, certificates and policies
+	relevant map[record.Key]bool
 }
 
-// server is a route, a Gateway or a ListenerSet, with what it refers to.
-type server struct {
+// routingObject is a route, Gateway or ListenerSet, with the records that it references.
+type routingObject struct {
 	key   record.Key
 	value any
 	refs  []record.Key
 }
 
-// newHostFilter reads what serves a host today. For the host "" it returns nil, which selects everything.
+// newHostFilter builds a filter from the objects that currently serve a host. If host is empty, it returns a nil
+// filter, which selects everything.
 func newHostFilter(db *store.Store, host string) (*hostFilter, error) {
 	if host == "" {
 		return nil, nil
 	}
-	f := &hostFilter{host: host, listeners: map[record.Key][]record.Listener{}, used: map[record.Key]bool{}}
-	var candidates []server
+	f := &hostFilter{host: host, listeners: map[record.Key][]record.Listener{}, relevant: map[record.Key]bool{}}
+	var candidates []routingObject
 	err := db.Scan(func(r *store.Record) error {
-		value := decodeServer(r.Key.Kind, payloadOf(converge.Served(r)))
+		value := decodeRoutingObject(r.Key.Kind, payloadOf(converge.ServedContent(r)))
 		if value != nil && r.Key.Kind != record.KindRoute {
 			f.listeners[r.Key] = record.AsGateway(value).Listeners
 		}
-		if named, unnamed := f.matches(value); named || unnamed {
-			f.named, candidates = f.named || named, append(candidates, server{r.Key, value, slices.Collect(r.Refs())})
+		if named, unnamed := f.matchHostnames(value); named || unnamed {
+			f.hostIsNamed = f.hostIsNamed || named
+			candidates = append(candidates, routingObject{r.Key, value, slices.Collect(r.Refs())})
 		}
 		return nil
 	})
 	for _, kind := range []record.Kind{record.KindRoute, record.KindListenerSet, record.KindGateway} { // parents last
 		for _, s := range candidates {
 			if s.key.Kind == kind && f.mayServe(s.key, s.value) {
-				f.use(s)
+				f.markRelevant(s)
 			}
 		}
 	}
 	return f, err
 }
 
-// selects reports whether the change of a record between two payloads may concern the host.
+// selects reports whether a record's change from before to after may affect the host.
 func (f *hostFilter) selects(k record.Key, before, after []byte) bool {
-	if f == nil || f.used[k] && !isServer(k.Kind) {
+	if f == nil || f.relevant[k] && !isRoutingKind(k.Kind) {
 		return true
 	}
-	return f.mayServe(k, decodeServer(k.Kind, before)) || f.mayServe(k, decodeServer(k.Kind, after))
+	return f.mayServe(k, decodeRoutingObject(k.Kind, before)) || f.mayServe(k, decodeRoutingObject(k.Kind, after))
 }
 
 // mayServe reports whether a version of a route, a Gateway or a ListenerSet may serve the host.
 func (f *hostFilter) mayServe(k record.Key, value any) bool {
-	named, unnamed := f.matches(value)
+	named, unnamed := f.matchHostnames(value)
 	if named || !unnamed {
 		return named
 	}
 	switch v := value.(type) {
 	case *record.Route:
 		return v.Scope != "" || len(v.Parents) == 0 ||
-			slices.ContainsFunc(v.Parents, func(p record.Parent) bool { return f.admits(k.Cluster, p) })
+			slices.ContainsFunc(v.Parents, func(p record.Parent) bool { return f.parentMayServe(k.Cluster, p) })
 	case *record.Gateway:
-		if v.Scope != "" { // routes need not name it
+		if v.Scope != "" { // Routes can attach to a default Gateway without naming it.
 			return true
 		}
 	}
-	return !f.named || f.used[k] || f.listeners[k] == nil
+	return !f.hostIsNamed || f.relevant[k] || f.listeners[k] == nil
 }
 
-// matches reports whether an object has a hostname that matches the host, and whether it takes every host.
-func (f *hostFilter) matches(value any) (named, unnamed bool) {
+// matchHostnames reports whether an object has a hostname that matches the host (named), and whether the object or one
+// of its listeners has no hostname and so accepts every host (unnamed).
+func (f *hostFilter) matchHostnames(value any) (named, unnamed bool) {
 	var names []string
 	if r, ok := value.(*record.Route); ok {
 		names, unnamed = r.Hostnames, len(r.Hostnames) == 0
@@ -92,13 +96,14 @@ func (f *hostFilter) matches(value any) (named, unnamed bool) {
 	return slices.ContainsFunc(names, func(n string) bool { return n != "" && explain.MatchesDomain(n, f.host) }), unnamed
 }
 
-// admits reports whether a parentRef leads to a listener for the host, or to none that is known.
-func (f *hostFilter) admits(cluster string, p record.Parent) bool {
+// parentMayServe reports whether a parentRef selects a listener that serves the host. It also returns true if the
+// parentRef selects no known listener.
+func (f *hostFilter) parentMayServe(cluster string, p record.Parent) bool {
 	known := false
 	for _, l := range f.listeners[parentKey(cluster, p)] {
 		if (p.SectionName == "" || p.SectionName == l.Name) && (p.Port == 0 || p.Port == l.Port) {
 			known = true
-			if f.takes(l) {
+			if f.listenerServes(l) {
 				return true
 			}
 		}
@@ -106,40 +111,42 @@ func (f *hostFilter) admits(cluster string, p record.Parent) bool {
 	return !known
 }
 
-// takes reports whether a listener gets requests for the host. TCP and UDP know no hostnames, so they count only for a
-// host that nothing names.
-func (f *hostFilter) takes(l record.Listener) bool {
+// listenerServes reports whether a listener receives requests for the host. TCP and UDP listeners have no hostnames, so
+// they count only if no route or listener names the host.
+func (f *hostFilter) listenerServes(l record.Listener) bool {
 	if l.Protocol == "TCP" || l.Protocol == "UDP" {
-		return !f.named
+		return !f.hostIsNamed
 	}
 	return l.Hostname == "" || explain.MatchesDomain(l.Hostname, f.host)
 }
 
-// use marks the parents of an object and what it refers to, except for what only the listeners of other hosts have.
-func (f *hostFilter) use(s server) {
-	foreign, sections := map[record.Key]bool{}, map[string]bool{} // by Secret, and by the name of a listener
+// markRelevant marks an object's parents, references and policies as relevant. It skips the Secrets and policies that
+// belong only to listeners for other hosts.
+func (f *hostFilter) markRelevant(s routingObject) {
+	// These mark the Secrets and the listener names that belong only to other hosts.
+	foreign, sections := map[record.Key]bool{}, map[string]bool{}
 	for _, l := range record.AsGateway(s.value).Listeners {
-		sections[l.Name] = !f.takes(l)
+		sections[l.Name] = !f.listenerServes(l)
 		for _, k := range l.SecretKeys {
 			was, seen := foreign[k]
 			foreign[k] = sections[l.Name] && (was || !seen)
 		}
 	}
 	for _, k := range s.refs {
-		f.used[k] = f.used[k] || !foreign[k]
+		f.relevant[k] = f.relevant[k] || !foreign[k]
 	}
 	for _, a := range record.PoliciesIn(s.value) {
 		if !sections[a.Section] {
-			f.used[a.Key(s.key.Cluster)] = true
+			f.relevant[a.Key(s.key.Cluster)] = true
 		}
 	}
 	switch v := s.value.(type) {
 	case *record.Route:
 		for _, p := range v.Parents {
-			f.used[parentKey(s.key.Cluster, p)] = true
+			f.relevant[parentKey(s.key.Cluster, p)] = true
 		}
 	case *record.ListenerSet:
-		f.used[parentKey(s.key.Cluster, v.Parent)] = true
+		f.relevant[parentKey(s.key.Cluster, v.Parent)] = true
 	}
 }
 
@@ -151,20 +158,21 @@ func parentKey(cluster string, p record.Parent) record.Key {
 	return k
 }
 
-func isServer(kind record.Kind) bool {
+func isRoutingKind(kind record.Kind) bool {
 	return kind == record.KindRoute || kind == record.KindGateway || kind == record.KindListenerSet
 }
 
-// decodeServer returns the route, Gateway or ListenerSet in a payload, or nil.
-func decodeServer(kind record.Kind, payload []byte) any {
-	if payload == nil || !isServer(kind) {
+// decodeRoutingObject returns the route, Gateway or ListenerSet in a payload, or nil.
+func decodeRoutingObject(kind record.Kind, payload []byte) any {
+	if payload == nil || !isRoutingKind(kind) {
 		return nil
 	}
 	value, err := record.Decode(kind, payload)
 	if err != nil {
 		return nil
 	}
-	if r, ok := value.(*record.Route); ok { // those of all tenants are held at once
+	// Drop the large fields, because the routes of all tenants are in memory at once.
+	if r, ok := value.(*record.Route); ok {
 		r.Rules, r.Spec = nil, nil
 	}
 	return value

@@ -14,26 +14,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
-// Inspector answers questions about what this replica stores and serves.
+// Inspector answers queries about the configuration that this replica stores and serves.
 type Inspector struct {
 	Store   *store.Store
 	Serving Serving
-	// Liveness reports when changes went live; nil = that is unknown.
+	// Liveness reports when changes went live. If it is nil, the history omits that information.
 	Liveness func(context.Context, []propagation.Change) []api.Liveness
-	// Open decrypts a Secret, so that the history can describe its certificate; nil = it does not.
-	Open func(sealed, additional []byte) ([]byte, error)
+	// Decrypt decrypts a Secret, so that the history can describe its certificate. If it is nil, certificates are not
+	// described.
+	Decrypt func(sealed, additional []byte) ([]byte, error)
 }
 
-// Serving is what an Inspector needs of a *serving.Pipeline.
+// Serving is the part of *serving.Pipeline that an Inspector uses.
 type Serving interface {
 	Assembled() *assemble.State
 	Await(ctx context.Context, index uint64) error
 	Due(fleet string, index uint64) uint64
 }
 
-// Drift returns the objects that member clusters do not serve alike.
+// Drift returns the objects that are served differently in different member clusters.
 func (r Inspector) Drift(ctx context.Context, q api.HistoryQuery) ([]api.Drift, error) {
-	found, err := drift(ctx, r.Serving.Assembled(), r.Store.Get, q)
+	found, err := findDrift(ctx, r.Serving.Assembled(), r.Store.Get, q)
 	if err != nil {
 		return nil, fmt.Errorf("comparing the clusters: %w", err)
 	}
@@ -46,12 +47,12 @@ func (r Inspector) Hash(context.Context) (h api.StoreHash, _ error) {
 	return h, nil
 }
 
-// IndexParameter is the parameter of CaughtUp.
-var IndexParameter = Parameter{Name: "index", Type: Integer, About: "wait until this replica serves this index"}
+// IndexParameter describes the query parameter that WaitForIndex reads.
+var IndexParameter = Parameter{Name: "index", Type: Integer, Doc: "wait until this replica serves this index"}
 
-// CaughtUp passes a request on once this replica serves the index that its parameter "index" names, if any. Clients
-// send that of the leader's view, so that a follower that lags does not answer from the past.
-func (r Inspector) CaughtUp(h Handler) Handler {
+// WaitForIndex wraps h so that a request waits until this replica serves the index in the parameter "index", if there
+// is one. Clients send the index of the leader's view, so that a lagging follower does not respond with stale data.
+func (r Inspector) WaitForIndex(h Handler) Handler {
 	serve := h.serve
 	h.serve = func(c *call) error {
 		index, err := strconv.ParseUint(cmp.Or(c.req.URL.Query().Get("index"), "0"), 10, 64)

@@ -22,34 +22,35 @@ import (
 // Action describes what an operator has done, for the history. It must contain no credentials. The zero value means
 // that there is nothing to record, as after a dry run.
 type Action struct {
-	Cluster    string // "" = it concerns no single member cluster
-	Kind, Name string // what it concerns, such as a Replica
+	Cluster    string // empty unless the action affects a single member cluster
+	Kind, Name string // the target of the action, such as a Replica
 	Note       string // what was done, in the past tense
-	// Routine means that Fleetgate's own programs make this request too. It is recorded only if it names a user.
+	// Routine means that Fleetgate's own programs also make this request. A routine action is recorded only if the
+	// request names a user.
 	Routine bool
 }
 
-// entry returns the command that records an action, nil = none.
-func (c *call) entry(by user, a Action) *store.ActionCommand {
+// actionCommand returns the store command that records an action, or nil if there is nothing to record.
+func (c *call) actionCommand(by user, a Action) *store.ActionCommand {
 	if a.Note == "" || a.Routine && by.String() == "" {
 		return nil
 	}
-	return commandOf(strings.TrimPrefix(c.endpoint.Path(), "/v1/"), by.String(), a)
+	return newActionCommand(strings.TrimPrefix(c.endpoint.Path(), "/v1/"), by.String(), a)
 }
 
-func commandOf(operation, by string, a Action) *store.ActionCommand {
-	const longest = 500 // names and notes contain parts of the request
-	return &store.ActionCommand{Time: time.Now().Unix(), By: shortened(by, longest),
-		Cluster: shortened(a.Cluster, longest), Note: shortened(a.Note, longest),
-		Action: store.Action{ID: rand.Text(), Operation: operation, Kind: a.Kind, Name: shortened(a.Name, longest)}}
+func newActionCommand(operation, by string, a Action) *store.ActionCommand {
+	const maxLen = 500 // Names and notes contain client input, so their length is limited.
+	return &store.ActionCommand{Time: time.Now().Unix(), By: truncate(by, maxLen),
+		Cluster: truncate(a.Cluster, maxLen), Note: truncate(a.Note, maxLen),
+		Action: store.Action{ID: rand.Text(), Operation: operation, Kind: a.Kind, Name: truncate(a.Name, maxLen)}}
 }
 
-// Leave writes the file of a Journal with one action, for a replica that does not run yet.
-func Leave(file, operation, by string, a Action) error {
-	return save(file, []*store.ActionCommand{commandOf(operation, by, a)})
+// WriteJournalFile writes a Journal file with one action, for a replica that is not running yet.
+func WriteJournalFile(file, operation, by string, a Action) error {
+	return savePending(file, []*store.ActionCommand{newActionCommand(operation, by, a)})
 }
 
-func save(file string, pending []*store.ActionCommand) error {
+func savePending(file string, pending []*store.ActionCommand) error {
 	b, err := json.Marshal(pending)
 	if err != nil {
 		return err
@@ -57,35 +58,36 @@ func save(file string, pending []*store.ActionCommand) error {
 	return atomicfile.Write(file, b, 0o600)
 }
 
-// Journal writes the actions of operators to the log, and from format level 5 to the history. Some actions work without
-// a leader, so each waits in a file until the group has it.
+// Journal writes operators' actions to the process log and, from format level 5, to the history. Some actions work
+// without a leader, so each action is kept in a file until the group has committed it.
 type Journal struct {
-	file   string // "" = actions only go to the log
-	db     levelled
-	member Membership
-	log    *slog.Logger
+	file       string // if empty, actions go only to the process log
+	db         journalStore
+	membership Membership
+	log        *slog.Logger
 
-	changed group.Signal // fires when pending does
+	changed group.Signal // fires when pending changes
 	mu      sync.Mutex
 	pending []*store.ActionCommand // oldest first
-	closed  bool                   // what is pending waits for the next start
+	closed  bool                   // if set, pending actions wait for the next start
 }
 
-// levelled is what a Journal needs of a *store.Store.
-type levelled interface {
+// journalStore is the part of *store.Store that a Journal uses.
+type journalStore interface {
 	Level() int
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// maxPending limits the actions that wait for a leader. Further ones are only in the log.
+// maxPending limits the number of actions that wait for a leader. Further actions go only to the process log.
 const maxPending = 1000
 
-// recordPatience is how long a response waits for its action to be in this replica's history.
-const recordPatience = 2 * time.Second
+// recordTimeout is how long a response waits for its action to appear in this replica's history.
+const recordTimeout = 2 * time.Second
 
-// OpenJournal returns a Journal with the actions that are left in a file. If file is "", it writes only to the log.
-func OpenJournal(file string, db levelled, member Membership, log *slog.Logger) *Journal {
-	j := &Journal{file: file, db: db, member: member, log: log}
+// OpenJournal returns a Journal with the pending actions that were saved in file. If file is "", the Journal writes
+// only to the process log.
+func OpenJournal(file string, db journalStore, member Membership, log *slog.Logger) *Journal {
+	j := &Journal{file: file, db: db, membership: member, log: log}
 	b, err := os.ReadFile(file)
 	if err == nil {
 		err = json.Unmarshal(b, &j.pending)
@@ -103,7 +105,7 @@ func (j *Journal) record(ctx context.Context, a *store.ActionCommand) {
 		return
 	}
 	j.add(a)
-	ctx, cancel := context.WithTimeout(ctx, recordPatience)
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		changed := j.changed.Wait()
@@ -117,7 +119,7 @@ func (j *Journal) record(ctx context.Context, a *store.ActionCommand) {
 	}
 }
 
-// recordAfterRestart adds an action for the next process, and ends the work of this one.
+// recordAfterRestart saves an action for the next process to propose, and stops this process from proposing actions.
 func (j *Journal) recordAfterRestart(a *store.ActionCommand) {
 	j.mu.Lock()
 	j.closed = true
@@ -129,7 +131,7 @@ func (j *Journal) add(a *store.ActionCommand) {
 	line := slog.NewRecord(time.Now(), slog.LevelInfo, "an operator has acted", 0)
 	line.Add("user", a.By, "operation", a.Action.Operation, "kind", a.Action.Kind, "name", a.Action.Name,
 		"note", a.Note)
-	_ = j.log.Handler().Handle(context.Background(), line) // whatever the log level, which operators can change
+	_ = j.log.Handler().Handle(context.Background(), line) // Bypass the log level, because operators can change it.
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
@@ -137,7 +139,7 @@ func (j *Journal) add(a *store.ActionCommand) {
 	case len(j.pending) >= maxPending:
 		j.log.Warn("too many actions wait for a leader: the history will lack this one", "id", a.Action.ID)
 	default:
-		j.replace(append(j.pending, a))
+		j.setPending(append(j.pending, a))
 	}
 }
 
@@ -147,17 +149,17 @@ func (j *Journal) isPending(a *store.ActionCommand) bool {
 	return slices.Contains(j.pending, a)
 }
 
-// replace sets and saves the pending actions. The caller holds mu.
-func (j *Journal) replace(pending []*store.ActionCommand) {
+// setPending sets and saves the pending actions. The caller holds mu.
+func (j *Journal) setPending(pending []*store.ActionCommand) {
 	j.pending = pending
-	if err := save(j.file, pending); err != nil {
+	if err := savePending(j.file, pending); err != nil {
 		j.log.Warn("cannot save the actions that wait for the history", "err", err)
 	}
 	j.changed.Fire()
 }
 
-// oldest returns the action to propose next, nil = none.
-func (j *Journal) oldest() *store.ActionCommand {
+// oldestPending returns the action to propose next, or nil if there is none.
+func (j *Journal) oldestPending() *store.ActionCommand {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.closed || len(j.pending) == 0 {
@@ -171,7 +173,7 @@ func (j *Journal) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := j.changed.Wait()
 		var retry <-chan time.Time
-		if a := j.oldest(); a != nil {
+		if a := j.oldestPending(); a != nil {
 			if err := j.propose(ctx, a); err != nil {
 				j.log.Debug("an action is not in the history yet, retrying", "err", err)
 				retry = time.After(time.Second)
@@ -188,13 +190,14 @@ func (j *Journal) Run(ctx context.Context) error {
 
 // propose commits the oldest action, or drops it if the format level does not allow it.
 func (j *Journal) propose(ctx context.Context, a *store.ActionCommand) error {
-	g, err := j.member()
+	g, err := j.membership()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	index, err := g.AskCommitIndex(ctx) // the action may have raised the level, which a follower learns later
+	// Catch up first: the action may have raised the format level, and a follower learns of that late.
+	index, err := g.AskCommitIndex(ctx)
 	if err == nil {
 		err = j.db.WaitApplied(ctx, index)
 	}
@@ -209,6 +212,6 @@ func (j *Journal) propose(ctx context.Context, a *store.ActionCommand) error {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.replace(j.pending[1:])
+	j.setPending(j.pending[1:])
 	return nil
 }

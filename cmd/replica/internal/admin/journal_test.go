@@ -49,7 +49,7 @@ func (g *alone) Propose(_ context.Context, c store.Command) (store.Result, error
 }
 
 // start starts the admin port of a process, which ends with stop.
-func (g *alone) start(users Users) (s *Server, stop func()) {
+func (g *alone) start(users Authorizer) (s *Server, stop func()) {
 	ctx, cancel := context.WithCancel(g.Context())
 	j := OpenJournal(g.file, g.db, func() (Group, error) { return g, nil }, quiet)
 	go func() { _ = j.Run(ctx) }()
@@ -61,11 +61,11 @@ func (g *alone) start(users Users) (s *Server, stop func()) {
 	}
 	s = NewServer(users, quiet)
 	s.Open([]Endpoint{
-		{Route: "POST /v1/replicas/drain", Handler: Change(drain, Drained)},
-		{Route: "POST /v1/fleets", Handler: Change(succeeds[api.FleetRequest], FleetSet)},
-		{Route: "POST /v1/clusters/register", Handler: Change(succeeds[api.RegisterRequest], Registered)},
+		{Route: "POST /v1/replicas/drain", Handler: Mutation(drain, DescribeReplicaDrain)},
+		{Route: "POST /v1/fleets", Handler: Mutation(succeeds[api.FleetRequest], DescribeFleetChange)},
+		{Route: "POST /v1/clusters/register", Handler: Mutation(succeeds[api.RegisterRequest], DescribeRegistration)},
 		{Route: "POST /v1/restore", Handler: Upload(func(context.Context, io.Reader) error { return nil },
-			Restored, func() {})},
+			RestoreAction, func() {})},
 	}, j)
 	return s, func() { cancel(); synctest.Wait() }
 }
@@ -90,7 +90,7 @@ const drainA = `{"replica": "a", "drained": true}`
 func TestActionsAreRecordedWithTheirUser(t *testing.T) {
 	const shared = "operator-system:serviceaccount:fleetgate-system:fleetgate-cli"
 	for name, c := range map[string]struct {
-		users               Users
+		users               Authorizer
 		token, stated, want string
 	}{
 		"a token beats a stated name": {cluster{}, "operator-ann", "eve", "ann"},

@@ -9,18 +9,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// RouteViews caches, on a writer, which routes are live. Clients that watch an installation keep asking for the
-// routes that are not, and each time only the routes that were touched since the last request are examined.
+// RouteViews caches which routes are live, on a writer replica. Clients that watch an installation repeatedly ask for
+// the routes that are not live. Each request examines only the routes that were touched since the previous request.
 type RouteViews struct {
-	reading sync.Mutex               // guards the fields below; never held while mu is acquired by Touch
-	from    string                   // the basis on which they were read
-	parents map[record.Key]int       // number of parents of each live route
-	live    int                      // sum of parents
-	others  map[record.Key]api.Route // routes that are not live
-	count   *api.Count               // of all routes, nil = not counted since the last change
+	readMu       sync.Mutex               // guards the next five fields; Touch never waits for it
+	basis        string                   // identifies the sources of the cached data
+	parentCounts map[record.Key]int       // number of parents of each live route
+	liveParents  int                      // sum of parentCounts
+	notLive      map[record.Key]api.Route // routes that are not live
+	count        *api.Count               // count of all routes; nil if not counted since the last change
 
 	mu      sync.Mutex
-	touched map[record.Key]bool // nil = all
+	touched map[record.Key]bool // nil means all routes
 }
 
 // Touch marks routes whose view may have changed.
@@ -41,52 +41,52 @@ func (v *RouteViews) Forget() {
 	v.touched = nil
 }
 
-// Read returns the number of parents of all live routes, and the routes that are not live, sorted. basis identifies
-// the sources that all and view read: if it has changed, the cache is dropped.
+// Read returns the total number of parents of all live routes, and the sorted routes that are not live. basis
+// identifies the sources that the functions all and view read. If basis has changed, Read drops the cache.
 func (v *RouteViews) Read(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) (live int,
 	others []api.Route) {
-	v.reading.Lock()
-	defer v.reading.Unlock()
+	v.readMu.Lock()
+	defer v.readMu.Unlock()
 	v.update(basis, all, view)
-	for _, k := range slices.SortedFunc(maps.Keys(v.others), record.Key.Compare) {
-		others = append(others, v.others[k])
+	for _, k := range slices.SortedFunc(maps.Keys(v.notLive), record.Key.Compare) {
+		others = append(others, v.notLive[k])
 	}
-	return v.live, others
+	return v.liveParents, others
 }
 
 // Count is like Read, but only counts the routes.
 func (v *RouteViews) Count(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) api.Count {
-	v.reading.Lock()
-	defer v.reading.Unlock()
+	v.readMu.Lock()
+	defer v.readMu.Unlock()
 	v.update(basis, all, view)
 	if v.count == nil {
-		others := slices.AppendSeq(make([]api.Route, 0, len(v.others)), maps.Values(v.others))
-		v.count = new(api.View{LiveRoutes: v.live, Routes: others}.Totals().Routes)
+		others := slices.AppendSeq(make([]api.Route, 0, len(v.notLive)), maps.Values(v.notLive))
+		v.count = new(api.View{LiveRoutes: v.liveParents, Routes: others}.Totals().Routes)
 	}
 	return *v.count
 }
 
-// update examines the routes that were touched. The caller holds v.reading.
+// update examines the routes that were touched. The caller holds v.readMu.
 func (v *RouteViews) update(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) {
 	v.mu.Lock()
 	touched := v.touched
 	v.touched = map[record.Key]bool{} // routes that are touched from now on are examined next time
 	v.mu.Unlock()
 	keys := maps.Keys(touched)
-	if touched == nil || v.from != basis {
-		v.from, v.live, v.parents, v.others = basis, 0, map[record.Key]int{}, map[record.Key]api.Route{}
+	if touched == nil || v.basis != basis {
+		v.basis, v.liveParents, v.parentCounts, v.notLive = basis, 0, map[record.Key]int{}, map[record.Key]api.Route{}
 		keys, v.count = slices.Values(all()), nil
 	}
 	for k := range keys {
 		v.count = nil
-		v.live -= v.parents[k]
-		delete(v.parents, k)
-		delete(v.others, k)
+		v.liveParents -= v.parentCounts[k]
+		delete(v.parentCounts, k)
+		delete(v.notLive, k)
 		if route, ok := view(k); ok && route.IsLive() {
-			v.parents[k] = len(route.Parents)
-			v.live += len(route.Parents)
+			v.parentCounts[k] = len(route.Parents)
+			v.liveParents += len(route.Parents)
 		} else if ok {
-			v.others[k] = route
+			v.notLive[k] = route
 		}
 	}
 }

@@ -19,9 +19,9 @@ type LogLevel struct {
 	configured slog.Level
 	current    slog.LevelVar
 
-	mu       sync.Mutex
-	until    time.Time   // when the configured level returns; zero = not before a restart
-	fallback *time.Timer // nil = none
+	mu         sync.Mutex
+	resetAt    time.Time   // when the configured level is restored; zero means at the next restart
+	resetTimer *time.Timer // nil if no reset is scheduled
 }
 
 // NewLogLevel returns a LogLevel that begins at the configured level.
@@ -34,10 +34,11 @@ func NewLogLevel(configured slog.Level) *LogLevel {
 // Level implements slog.Leveler.
 func (l *LogLevel) Level() slog.Level { return l.current.Level() }
 
-// LogLevelCall is the name of the call between replicas that LogLevel.Apply answers.
+// LogLevelCall names the call between replicas that LogLevel.Apply handles.
 const LogLevelCall = "log-level"
 
-// Apply carries out a request on this replica. A dry run, and one without a level, change nothing.
+// Apply applies a request to this replica, and returns the resulting level. It changes nothing for a dry run or a
+// request without a level.
 func (l *LogLevel) Apply(ctx context.Context, q api.LogLevelRequest) (api.LogLevel, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -53,16 +54,16 @@ func (l *LogLevel) Apply(ctx context.Context, q api.LogLevelRequest) (api.LogLev
 		l.set(level, time.Duration(q.Seconds)*time.Second)
 	}
 	return api.LogLevel{Level: strings.ToLower(l.Level().String()), Configured: strings.ToLower(l.configured.String()),
-		Until: l.until}, nil
+		Until: l.resetAt}, nil
 }
 
-// set sets the level for a duration, 0 = until a restart. The caller holds mu.
+// set sets the level for the duration d, or until a restart if d is 0. The caller holds mu.
 func (l *LogLevel) set(level slog.Level, d time.Duration) {
-	if l.fallback != nil {
-		l.fallback.Stop()
+	if l.resetTimer != nil {
+		l.resetTimer.Stop()
 	}
 	l.current.Set(level)
-	l.until, l.fallback = (time.Time{}), nil
+	l.resetAt, l.resetTimer = (time.Time{}), nil
 	if d == 0 {
 		return
 	}
@@ -70,20 +71,20 @@ func (l *LogLevel) set(level slog.Level, d time.Duration) {
 	timer = time.AfterFunc(d, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.fallback == timer { // otherwise it fired while another level was being set
+		if l.resetTimer == timer { // Otherwise the timer fired while another level was being set.
 			l.set(l.configured, 0)
 		}
 	})
-	l.until, l.fallback = time.Now().Add(d).UTC().Truncate(time.Second), timer
+	l.resetAt, l.resetTimer = time.Now().Add(d).UTC().Truncate(time.Second), timer
 }
 
-// LogLevels reads and changes the log levels of a group's replicas. That needs no leader. A replica that has no group,
-// such as an edge replica, answers only for itself.
+// LogLevels reads and changes the log levels of a group's replicas. It works without a leader. A replica that has no
+// group, such as an edge replica, handles only its own level.
 type LogLevels struct {
-	Own      *LogLevel
-	Pod      string // the name of this replica
-	Member   Membership
-	Replicas func() []string // the IDs of the group's replicas
+	Local      *LogLevel
+	Pod        string // the name of this replica
+	Membership Membership
+	Replicas   func() []string // the IDs of the group's replicas
 }
 
 // List returns the level of each replica.
@@ -91,7 +92,8 @@ func (l LogLevels) List(ctx context.Context) ([]api.LogLevel, error) {
 	return l.ask(ctx, api.LogLevelRequest{})
 }
 
-// Set changes the level of one replica or of all, and returns their levels. It fails only if none has changed.
+// Set changes the level of one replica or of all replicas, and returns their levels. It fails only if no replica was
+// changed.
 func (l LogLevels) Set(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
 	if err := q.Validate(); err != nil {
 		return nil, Errorf(http.StatusBadRequest, "%w", err)
@@ -103,14 +105,15 @@ func (l LogLevels) Set(ctx context.Context, q api.LogLevelRequest) ([]api.LogLev
 	return levels, err
 }
 
-// ask sends a request to the replicas that it names, at least one.
+// ask sends a request to the replica that it names, or to all replicas. If the error is nil, there is at least one
+// result.
 func (l LogLevels) ask(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
 	ids, apply := []string{l.Pod}, func(ctx context.Context, _ string) (api.LogLevel, error) {
-		return l.Own.Apply(ctx, q)
+		return l.Local.Apply(ctx, q)
 	}
-	if g, err := l.Member(); err == nil {
+	if g, err := l.Membership(); err == nil {
 		ids, apply = l.Replicas(), func(ctx context.Context, id string) (api.LogLevel, error) {
-			return exchange[api.LogLevel](q, func(body []byte) ([]byte, error) {
+			return roundTripJSON[api.LogLevel](q, func(body []byte) ([]byte, error) {
 				return g.Call(ctx, id, LogLevelCall, body)
 			})
 		}

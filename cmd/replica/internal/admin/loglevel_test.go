@@ -51,7 +51,7 @@ func (p peers) Call(ctx context.Context, id, _ string, body []byte) ([]byte, err
 
 func TestLogLevelsOfAGroup(t *testing.T) {
 	g := peers{levels: map[string]*LogLevel{"a": NewLogLevel(slog.LevelInfo), "b": NewLogLevel(slog.LevelInfo)}}
-	all := LogLevels{Member: func() (Group, error) { return g, nil },
+	all := LogLevels{Membership: func() (Group, error) { return g, nil },
 		Replicas: func() []string { return []string{"a", "b", "down"} }}
 	for _, c := range []struct {
 		q      api.LogLevelRequest

@@ -17,7 +17,7 @@ import (
 // Object is a JSON object of an OpenAPI description.
 type Object = map[string]any
 
-// OpenAPI returns the description of a table, in OpenAPI 3.0.
+// OpenAPI returns the OpenAPI 3.0 description of the given endpoints.
 func OpenAPI(table []Endpoint) Object {
 	types, paths := schemas{}, map[string]Object{}
 	for _, e := range table {
@@ -38,22 +38,22 @@ func OpenAPI(table []Endpoint) Object {
 type schemas map[string]Object
 
 var (
-	words    = regexp.MustCompile(`[A-Za-z0-9]+`)
-	wildcard = regexp.MustCompile(`\{(\w+)`)
+	wordPattern     = regexp.MustCompile(`[A-Za-z0-9]+`)
+	wildcardPattern = regexp.MustCompile(`\{(\w+)`)
 )
 
 func (s schemas) operation(e Endpoint) Object {
 	id := strings.ToLower(e.Method())
-	for _, word := range words.FindAllString(strings.TrimPrefix(e.Path(), "/v1/"), -1) {
+	for _, word := range wordPattern.FindAllString(strings.TrimPrefix(e.Path(), "/v1/"), -1) {
 		id += strings.ToUpper(word[:1]) + word[1:]
 	}
 	if strings.HasSuffix(e.Path(), "/") {
 		id += "Index"
 	}
-	op := Object{"operationId": id, "description": e.About, "parameters": parametersOf(e),
+	op := Object{"operationId": id, "description": e.Doc, "parameters": parametersOf(e),
 		"responses": s.responses(e.Handler)}
-	if e.Needs != Probe {
-		op["security"], op["x-cluster-role"] = []Object{{"token": []string{}}}, e.Needs
+	if e.Role != Probe {
+		op["security"], op["x-cluster-role"] = []Object{{"token": []string{}}}, e.Role
 	}
 	if e.Handler.body.mediaType != "" {
 		op["requestBody"] = Object{"required": true, "content": s.content(e.Handler.body)}
@@ -71,26 +71,26 @@ var parameterSchemas = map[Type]Object{
 
 func parametersOf(e Endpoint) []Object {
 	out := []Object{}
-	for _, match := range wildcard.FindAllStringSubmatch(e.Path(), -1) {
+	for _, match := range wildcardPattern.FindAllStringSubmatch(e.Path(), -1) {
 		out = append(out, Object{"name": match[1], "in": "path", "required": true, "schema": parameterSchemas[String]})
 	}
 	for _, p := range e.parameters() {
-		out = append(out, Object{"name": p.Name, "in": "query", "description": p.About, "required": p.Required,
+		out = append(out, Object{"name": p.Name, "in": "query", "description": p.Doc, "required": p.Required,
 			"schema": parameterSchemas[p.Type]})
 	}
 	return out
 }
 
 func (s schemas) responses(h Handler) Object {
-	failure := s.content(jsonOf[api.Error]())
+	failure := s.content(jsonContent[api.Error]())
 	maps.Copy(failure, s.content(content{mediaType: "text/plain"}))
 	out := Object{"default": Object{"content": failure,
 		"description": "An error: in JSON if the header Accept names application/json, else in plain text."}}
-	if h.answer.mediaType == "" {
+	if h.response.mediaType == "" {
 		out["204"] = Object{"description": "Done."}
 		return out
 	}
-	success := Object{"description": "The answer.", "content": s.content(h.answer)}
+	success := Object{"description": "The answer.", "content": s.content(h.response)}
 	if h.paged {
 		success["headers"] = Object{"Link": Object{"schema": parameterSchemas[String],
 			"description": `The URL of the next page, with rel="next". The last page has none.`}}
@@ -101,16 +101,16 @@ func (s schemas) responses(h Handler) Object {
 
 func (s schemas) content(c content) Object {
 	schema := Object{"type": "string"}
-	if c.of != nil {
-		schema = s.of(c.of)
+	if c.goType != nil {
+		schema = s.schemaFor(c.goType)
 	} else if !strings.HasPrefix(c.mediaType, "text/") {
 		schema["format"] = "binary"
 	}
 	return Object{c.mediaType: Object{"schema": schema}}
 }
 
-// of returns the schema of what encoding/json makes of a type.
-func (s schemas) of(t reflect.Type) Object {
+// schemaFor returns the schema of a type's encoding/json representation.
+func (s schemas) schemaFor(t reflect.Type) Object {
 	switch pointer := reflect.PointerTo(t); {
 	case t == reflect.TypeFor[time.Time]():
 		return Object{"type": "string", "format": "date-time"}
@@ -123,13 +123,13 @@ func (s schemas) of(t reflect.Type) Object {
 	}
 	switch t.Kind() {
 	case reflect.Pointer:
-		return s.of(t.Elem())
+		return s.schemaFor(t.Elem())
 	case reflect.Slice, reflect.Array:
-		return Object{"type": "array", "items": s.of(t.Elem()), "nullable": true}
+		return Object{"type": "array", "items": s.schemaFor(t.Elem()), "nullable": true}
 	case reflect.Map:
-		return Object{"type": "object", "additionalProperties": s.of(t.Elem()), "nullable": true}
+		return Object{"type": "object", "additionalProperties": s.schemaFor(t.Elem()), "nullable": true}
 	case reflect.Struct:
-		return s.ofStruct(t)
+		return s.structSchema(t)
 	case reflect.Interface:
 		return Object{}
 	case reflect.String:
@@ -143,16 +143,16 @@ func (s schemas) of(t reflect.Type) Object {
 	}
 }
 
-// ofStruct returns a reference to the schema of a struct, or the schema itself if the struct has no name.
-func (s schemas) ofStruct(t reflect.Type) Object {
-	name, schema := nameOf(t), Object{"type": "object"}
+// structSchema returns a reference to the schema of a struct, or the schema itself if the struct has no name.
+func (s schemas) structSchema(t reflect.Type) Object {
+	name, schema := schemaName(t), Object{"type": "object"}
 	if s[name] == nil {
 		if name != "" {
-			s[name] = schema // before its fields, which may refer to it
+			s[name] = schema // Register the schema before its fields, which may refer to it.
 		}
 		properties := Object{}
 		for _, f := range jsonFields(t) {
-			properties[f.name] = s.of(f.of)
+			properties[f.name] = s.schemaFor(f.goType)
 		}
 		schema["properties"] = properties
 	}
@@ -162,9 +162,11 @@ func (s schemas) ofStruct(t reflect.Type) Object {
 	return Object{"$ref": "#/components/schemas/" + name}
 }
 
-// nameOf returns the name of a type, with that of its package unless that is api. It is "" for a type without a name.
-func nameOf(t reflect.Type) string {
-	name := strings.Join(words.FindAllString(t.Name(), -1), "") // that of a generic type has brackets
+// schemaName returns a type's name, qualified with its package unless that is package api. It returns "" for an unnamed
+// type.
+func schemaName(t reflect.Type) string {
+	// Remove the brackets from the name of a generic type.
+	name := strings.Join(wordPattern.FindAllString(t.Name(), -1), "")
 	if name == "" || t.PkgPath() == reflect.TypeFor[api.View]().PkgPath() {
 		return name
 	}
@@ -172,12 +174,12 @@ func nameOf(t reflect.Type) string {
 }
 
 type jsonField struct {
-	name string
-	of   reflect.Type
+	name   string
+	goType reflect.Type
 }
 
-// jsonFields returns the fields that a struct has in JSON. Those of embedded structs come first, so that a later field
-// hides an earlier one of the same name.
+// jsonFields returns the JSON fields of a struct. The fields of embedded structs come first, so that a later field
+// hides an earlier field of the same name.
 func jsonFields(t reflect.Type) []jsonField {
 	var embedded, own []jsonField
 	for f := range t.Fields() {

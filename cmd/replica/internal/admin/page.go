@@ -8,35 +8,36 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Page selects the objects of one page of a view. A token names the last object of its page, and not a number, so an
-// object that exists all the time is on exactly one page, whatever is created or deleted between two requests.
+// Page selects the objects for one page of a view. A continue token names the last object of its page rather than an
+// offset. An object that exists throughout therefore appears on exactly one page, even if other objects are created or
+// deleted between requests.
 type Page struct {
-	left  int          // how many more objects fit; negative = any number
-	after api.Position // of the previous page's last object
-	list  int          // how many lists Keys has seen
-	last  api.Position // of the key that was yielded last
-	more  bool
+	remaining int          // how many more objects fit; negative means unlimited
+	after     api.Position // position of the previous page's last object
+	listsSeen int          // how many times Keys has been called
+	last      api.Position // position of the last key that was yielded
+	hasMore   bool
 }
 
 // NewPage returns the page that a valid query asks for.
 func NewPage(q api.Query) *Page {
-	p := &Page{left: q.Limit}
+	p := &Page{remaining: q.Limit}
 	if q.Limit == 0 {
-		p.left = -1
+		p.remaining = -1
 	}
-	p.after, _ = api.ParsePosition(q.Continue) // api.ParseQuery has checked it
+	p.after, _ = api.ParsePosition(q.Continue) // api.ParseQuery has already validated the token.
 	return p
 }
 
-// Keys yields the keys of the view's next list that belong on the page, until it is full. Every page of a query must
-// pass the same lists in the same order. keys is called only if it is needed.
+// Keys yields the keys from the view's next list that belong on the page, until the page is full. For every page of a
+// query, the caller must pass the same lists in the same order. The function keys is called only if it is needed.
 func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
-	p.list++
-	if p.more || p.list < p.after.List {
+	p.listsSeen++
+	if p.hasMore || p.listsSeen < p.after.List {
 		return slices.Values([]record.Key(nil))
 	}
 	all := keys()
-	if p.left < 0 && p.after.List == 0 {
+	if p.remaining < 0 && p.after.List == 0 {
 		return slices.Values(all)
 	}
 	if !slices.IsSortedFunc(all, record.Key.Compare) {
@@ -44,14 +45,14 @@ func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
 	}
 	return func(yield func(record.Key) bool) {
 		for _, k := range all {
-			if p.list == p.after.List && k.Compare(p.after.Key) <= 0 {
+			if p.listsSeen == p.after.List && k.Compare(p.after.Key) <= 0 {
 				continue
 			}
-			p.more = p.left == 0
-			if p.more {
+			p.hasMore = p.remaining == 0
+			if p.hasMore {
 				return
 			}
-			p.last = (api.Position{List: p.list, Key: k})
+			p.last = (api.Position{List: p.listsSeen, Key: k})
 			if !yield(k) {
 				return
 			}
@@ -59,15 +60,15 @@ func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
 	}
 }
 
-// Count notes that the object of the last key was put on the page.
-func (p *Page) Count() { p.left-- }
+// Count records that the object for the last yielded key was added to the page.
+func (p *Page) Count() { p.remaining-- }
 
 // Last returns the position of the last key.
 func (p *Page) Last() api.Position { return p.last }
 
-// Continue returns the token of the next page, or "" on the last. The next page may have no items.
+// Continue returns the token of the next page, or "" on the last page. The next page may be empty.
 func (p *Page) Continue() string {
-	if !p.more {
+	if !p.hasMore {
 		return ""
 	}
 	return p.last.Token()

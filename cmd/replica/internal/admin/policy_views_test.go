@@ -34,7 +34,7 @@ func TestDriftOfPolicies(t *testing.T) {
 	add("a", "AccessPolicy/missing", `{"x": 1}`)
 	state := assemble.New(assemble.Config{})
 	state.Apply(all)
-	found, err := drift(t.Context(), state, noRecords, api.HistoryQuery{})
+	found, err := findDrift(t.Context(), state, noRecords, api.HistoryQuery{})
 	var got []string
 	for _, d := range found {
 		got = append(got, fmt.Sprint(d.Kind, " ", d.Name, " ", groupsOf(t, d)))

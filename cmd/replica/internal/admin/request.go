@@ -20,26 +20,26 @@ import (
 	"time"
 )
 
-// Nothing unknown is obeyed: a request with a parameter or a field that its row of the table lacks is refused, because
-// its author meant something else than what would happen without it.
+// Requests are validated strictly. A request with a parameter or field that its Endpoint does not declare is rejected,
+// because ignoring it would do something other than what the client intended.
 
-// dryRunName is the name of the parameter and of the field that ask for a dry run.
+// dryRunName is the name of both the query parameter and the body field that request a dry run.
 const dryRunName = "dryRun"
 
-var dryRunParameter = Parameter{Name: dryRunName, About: "`All` makes it a dry run"}
+var dryRunParameter = Parameter{Name: dryRunName, Doc: "`All` makes it a dry run"}
 
 // parameters returns all parameters of an endpoint.
 func (e Endpoint) parameters() Parameters {
-	if e.Handler.changes {
+	if e.Handler.mutates {
 		return append(slices.Clip(e.Parameters), dryRunParameter)
 	}
 	return e.Parameters
 }
 
-// checkParameters refuses a query that does not fit the table. Probes, metrics, profiles and the files of the console
-// are left alone: their clients are not ours, and they change nothing.
+// checkParameters rejects a query that does not match the endpoint's parameters. It skips probes, metrics, profiles and
+// the console's files, because they are read-only and have third-party clients.
 func (c *call) checkParameters() error {
-	if !strings.HasPrefix(c.endpoint.Path(), "/v1/") && !c.endpoint.Handler.changes {
+	if !strings.HasPrefix(c.endpoint.Path(), "/v1/") && !c.endpoint.Handler.mutates {
 		return nil
 	}
 	query, err := url.ParseQuery(c.req.URL.RawQuery)
@@ -55,7 +55,7 @@ func (c *call) checkParameters() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if !slices.Contains(names, name) {
-			return unknown("parameter", name, names)
+			return unknownNameError("parameter", name, names)
 		}
 	}
 	if query.Has(dryRunName) && query.Get(dryRunName) != "All" {
@@ -65,12 +65,12 @@ func (c *call) checkParameters() error {
 	return nil
 }
 
-func unknown(what, name string, known []string) error {
+func unknownNameError(what, name string, known []string) error {
 	return Errorf(http.StatusBadRequest, "unknown %s %.80q; this route takes: %s", what, name,
 		cmp.Or(strings.Join(known, ", "), "none"))
 }
 
-// check checks the values of a parameter. An empty one counts as none.
+// check validates the values of a parameter. An empty value counts as missing.
 func (p Parameter) check(values []string) error {
 	if len(values) > 1 && p.Type != Strings {
 		return errors.New("it is given twice")
@@ -92,27 +92,28 @@ func (p Parameter) check(values []string) error {
 
 func fails[T any](_ T, err error) bool { return err != nil }
 
-// fields are those of a body, by their names in lower case.
-type fields map[string]jsontext.Value
+// bodyFields holds the fields of a JSON request body, keyed by lower-case name.
+type bodyFields map[string]jsontext.Value
 
 // has reports whether a field has a value.
-func (f fields) has(name string) bool {
+func (f bodyFields) has(name string) bool {
 	value := string(f[strings.ToLower(name)])
 	return value != "" && value != "null" && value != `""`
 }
 
 type fieldsKey struct{}
 
-// Gives reports whether the body of a Change has a value for a field, for which the zero value is not the same as none.
-func Gives(ctx context.Context, field string) bool {
-	given, _ := ctx.Value(fieldsKey{}).(fields)
+// BodyHasField reports whether the request body of a Mutation sets a field. It distinguishes a zero value from a
+// missing field.
+func BodyHasField(ctx context.Context, field string) bool {
+	given, _ := ctx.Value(fieldsKey{}).(bodyFields)
 	return given.has(field)
 }
 
-var strictly = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true),
+var strictJSON = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true),
 	jsontext.AllowDuplicateNames(false))
 
-// decode reads a body in JSON into a struct, and calls its method Validate if it has one.
+// decode decodes the JSON request body into a struct, and calls the struct's Validate method if it has one.
 func (c *call) decode(into any) error {
 	if err := c.readFields(); err != nil {
 		return err
@@ -122,7 +123,7 @@ func (c *call) decode(into any) error {
 	}
 	text, err := json.Marshal(c.fields)
 	if err == nil {
-		err = jsonv2.Unmarshal(text, into, strictly)
+		err = jsonv2.Unmarshal(text, into, strictJSON)
 	}
 	if q, ok := into.(interface{ Validate() error }); ok && err == nil {
 		err = q.Validate()
@@ -133,16 +134,16 @@ func (c *call) decode(into any) error {
 	return nil
 }
 
-// readFields reads the body. A web page cannot send its content type to another site without a CORS preflight, which
-// this server does not allow.
+// readFields reads the request body into c.fields. It requires the JSON content type, which a web page cannot send to
+// another site without a CORS preflight. This server allows no preflights.
 func (c *call) readFields() error {
 	if kind, _, err := mime.ParseMediaType(c.req.Header.Get("Content-Type")); err != nil || kind != jsonType {
 		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonType)
 	}
-	var written fields
+	var written bodyFields
 	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBody, 1<<20)))
 	if err == nil {
-		err = jsonv2.Unmarshal(text, &written, strictly)
+		err = jsonv2.Unmarshal(text, &written, strictJSON)
 	}
 	if err == nil && written == nil {
 		err = errors.New("want an object")
@@ -150,7 +151,7 @@ func (c *call) readFields() error {
 	if err != nil {
 		return Errorf(http.StatusBadRequest, "decoding the request body: %w", err)
 	}
-	c.fields = fields{}
+	c.fields = bodyFields{}
 	for name, value := range written {
 		if c.fields[strings.ToLower(name)] != nil {
 			return Errorf(http.StatusBadRequest, "the field %.80q is given twice", name)
@@ -160,14 +161,14 @@ func (c *call) readFields() error {
 	return nil
 }
 
-// checkFields refuses unknown and missing fields. It takes the field dryRun of an action out of the body, unless the
-// type of the body has one of its own.
+// checkFields rejects unknown fields and missing required fields. For a mutating endpoint, it also moves the field
+// dryRun from the body to c.dryRun, unless the body's type declares that field itself.
 func (c *call) checkFields(body reflect.Type) error {
 	var names []string
 	for _, f := range jsonFields(body) {
 		names = append(names, f.name)
 	}
-	if value, asked := c.fields[strings.ToLower(dryRunName)]; asked && c.endpoint.Handler.changes {
+	if value, asked := c.fields[strings.ToLower(dryRunName)]; asked && c.endpoint.Handler.mutates {
 		if string(value) != "true" && string(value) != "false" {
 			return Errorf(http.StatusBadRequest, "the field %s: want true or false", dryRunName)
 		}
@@ -178,10 +179,10 @@ func (c *call) checkFields(body reflect.Type) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.fields)) {
 		if !slices.ContainsFunc(names, func(known string) bool { return strings.ToLower(known) == name }) {
-			return unknown("field", name, names)
+			return unknownNameError("field", name, names)
 		}
 	}
-	for _, name := range c.endpoint.Requires {
+	for _, name := range c.endpoint.RequiredFields {
 		if !c.fields.has(name) {
 			return Errorf(http.StatusBadRequest, "the field %s is required", name)
 		}

@@ -22,13 +22,13 @@ func TestOnlyWhatTheTableKnowsIsObeyed(t *testing.T) {
 	s := serverOf(nil,
 		Endpoint{Route: "GET /v1/list", Handler: Get(act), Parameters: Parameters{{Name: "n", Type: Integer},
 			{Name: "all", Type: Boolean}, {Name: "since", Type: Time}, {Name: "h", Type: Strings}}},
-		Endpoint{Route: "POST /v1/drain", Requires: []string{"replica", "drained"},
-			Handler: Change(func(ctx context.Context, _ api.DrainRequest) (None, error) { return act(ctx) }, Drained)},
+		Endpoint{Route: "POST /v1/drain", RequiredFields: []string{"replica", "drained"},
+			Handler: Mutation(func(ctx context.Context, _ api.DrainRequest) (None, error) { return act(ctx) }, DescribeReplicaDrain)},
 		Endpoint{Route: "POST /v1/edge",
-			Handler: Change(func(ctx context.Context, _ api.EdgeRequest) (None, error) { return act(ctx) },
-				EdgeRequested)},
+			Handler: Mutation(func(ctx context.Context, _ api.EdgeRequest) (None, error) { return act(ctx) },
+				DescribeEdgeRequest)},
 		Endpoint{Route: "POST /v1/preview",
-			Handler: Inquiry(func(ctx context.Context, _ api.RollbackRequest) (None, error) { return act(ctx) })})
+			Handler: ReadOnlyPost(func(ctx context.Context, _ api.RollbackRequest) (None, error) { return act(ctx) })})
 	drain := func(more string) string { return `{"replica": "a", "drained": false` + more + "}" }
 	for _, c := range []struct{ route, body, want string }{
 		{"GET /v1/list?n=1&all=true&since=2026-12-24T18:00:00Z&h=a&h=b", "", "acted"},

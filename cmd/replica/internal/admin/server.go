@@ -15,42 +15,43 @@ import (
 
 // Server is the handler of the admin port.
 type Server struct {
-	// Obstacle returns what keeps the replica from opening its state, or nil. It may be nil.
-	Obstacle func() error
+	// StartupError returns the error that prevents the replica from opening its state, if any. The field may be nil.
+	StartupError func() error
 
-	users     Users
-	log       *slog.Logger
-	protected http.Handler
-	routes    atomic.Pointer[http.ServeMux] // nil until Open
+	authorizer Authorizer
+	log        *slog.Logger
+	protected  http.Handler
+	routes     atomic.Pointer[http.ServeMux] // nil until Open
 }
 
-// NewServer returns a Server that has no endpoints yet. In a cluster every pod reaches the port, so users must allow
-// each request. If users is nil, the port must be on loopback, and only the requests of web pages are rejected.
-func NewServer(users Users, log *slog.Logger) *Server {
-	s := &Server{users: users, log: log}
+// NewServer returns a Server that has no endpoints yet. In a cluster every pod can reach the port, so the Authorizer
+// must allow each request. If users is nil, the port must listen on loopback, and only requests from web pages are
+// rejected.
+func NewServer(users Authorizer, log *slog.Logger) *Server {
+	s := &Server{authorizer: users, log: log}
 	s.protected = loopback.RejectWebPages(http.HandlerFunc(s.route))
 	if users != nil {
-		s.protected = withToken(http.HandlerFunc(s.route), users)
+		s.protected = requireToken(http.HandlerFunc(s.route), users)
 	}
 	return s
 }
 
-// Open begins to serve a table of endpoints, whose actions go to a journal.
+// Open starts serving the given endpoints, and records their actions in journal.
 func (s *Server) Open(table []Endpoint, journal *Journal) {
 	mux := http.NewServeMux()
 	for _, e := range table {
 		turn := make(chan struct{}, 1)
 		handler := func(dryRun bool) http.HandlerFunc {
 			return func(w http.ResponseWriter, req *http.Request) {
-				c := &call{w: w, req: req, endpoint: &e, turn: turn, users: s.users, journal: journal, log: s.log,
-					dryRun: dryRun}
+				c := &call{w: w, req: req, endpoint: &e, semaphore: turn, authorizer: s.authorizer, journal: journal,
+					log: s.log, dryRun: dryRun}
 				if err := c.serve(); err != nil {
 					http.Error(w, err.Error(), statusOf(err))
 				}
 			}
 		}
 		mux.Handle(e.Route, handler(false))
-		if e.Handler.changes {
+		if e.Handler.mutates {
 			mux.Handle(e.Method()+" "+api.DryRunPath(e.Path()), handler(true))
 		}
 	}
@@ -59,53 +60,55 @@ func (s *Server) Open(table []Endpoint, journal *Journal) {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	// These keep other sites from loading an answer as a script or an image, in browsers that send no Sec-Fetch-Site.
+	// These headers stop other sites from loading a response as a script or an image, in browsers that do not send
+	// Sec-Fetch-Site.
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 	if !acceptsJSON(req.Header) {
 		s.protected.ServeHTTP(w, req)
 		return
 	}
-	converted := &jsonErrors{ResponseWriter: w}
+	converted := &jsonErrorWriter{ResponseWriter: w}
 	s.protected.ServeHTTP(converted, req)
 	converted.finish()
 }
 
-// route answers /livez even before Open, because a restart by the kubelet would only delay the start further.
+// route dispatches a request to its endpoint. It answers /livez even before Open, because a restart by the kubelet
+// would only delay startup further.
 func (s *Server) route(w http.ResponseWriter, req *http.Request) {
 	switch routes := s.routes.Load(); {
 	case routes != nil:
 		routes.ServeHTTP(w, req)
 	case req.URL.Path == "/livez":
-		Alive(w, req)
+		ServeLiveness(w, req)
 	default:
-		http.Error(w, s.whyClosed(), http.StatusServiceUnavailable)
+		http.Error(w, s.unavailableReason(), http.StatusServiceUnavailable)
 	}
 }
 
-func (s *Server) whyClosed() string {
-	if s.Obstacle != nil {
-		if err := s.Obstacle(); err != nil {
+func (s *Server) unavailableReason() string {
+	if s.StartupError != nil {
+		if err := s.StartupError(); err != nil {
 			return "this replica cannot start: " + err.Error()
 		}
 	}
 	return "this replica is opening its state, or waiting for the group's because its own is damaged: see its log"
 }
 
-// Alive answers a liveness probe.
-func Alive(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") }
+// ServeLiveness answers a liveness probe.
+func ServeLiveness(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") }
 
-// call is one request of an endpoint.
+// call holds the state of one request to an endpoint.
 type call struct {
-	w        http.ResponseWriter
-	req      *http.Request
-	endpoint *Endpoint
-	turn     chan struct{} // full while a request of a Serial endpoint runs
-	users    Users
-	journal  *Journal
-	log      *slog.Logger
-	fields   fields // of the body, once it is decoded
-	dryRun   bool
+	w          http.ResponseWriter
+	req        *http.Request
+	endpoint   *Endpoint
+	semaphore  chan struct{} // full while a request of a Serial endpoint runs
+	authorizer Authorizer
+	journal    *Journal
+	log        *slog.Logger
+	fields     bodyFields // set once the body is decoded
+	dryRun     bool
 }
 
 func (c *call) serve() error {
@@ -115,13 +118,13 @@ func (c *call) serve() error {
 	return contain.Call(c.log, "answering "+c.endpoint.Route, func() error { return c.endpoint.Handler.serve(c) })
 }
 
-// inTurn calls f. If the endpoint is Serial, it first waits until no other request of the endpoint runs.
-func (c *call) inTurn(f func(context.Context) error) error {
+// serialize calls f. If the endpoint is Serial, it first waits until no other request to the endpoint is running.
+func (c *call) serialize(f func(context.Context) error) error {
 	ctx := c.req.Context()
 	if c.endpoint.Serial {
 		select {
-		case c.turn <- struct{}{}:
-			defer func() { <-c.turn }()
+		case c.semaphore <- struct{}{}:
+			defer func() { <-c.semaphore }()
 		case <-ctx.Done():
 			return Errorf(http.StatusServiceUnavailable, "waiting for an earlier request: %w", ctx.Err())
 		}
@@ -129,10 +132,11 @@ func (c *call) inTurn(f func(context.Context) error) error {
 	return f(ctx)
 }
 
-// respondWith sends what f returns. The turn ends before that, so a client that reads slowly delays no other.
+// respondWith calls f and sends its result. It releases a Serial endpoint before sending, so that a slow client does
+// not delay other clients.
 func respondWith[A any](c *call, f func(context.Context) (A, error)) error {
 	var answer A
-	if err := c.inTurn(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
+	if err := c.serialize(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
 		return err
 	}
 	return c.respond(answer)

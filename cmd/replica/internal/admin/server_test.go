@@ -17,7 +17,7 @@ import (
 var quiet = slog.New(slog.DiscardHandler)
 
 // serverOf returns a Server with a table. Its actions go only to the log.
-func serverOf(users Users, table ...Endpoint) *Server {
+func serverOf(users Authorizer, table ...Endpoint) *Server {
 	s := NewServer(users, quiet)
 	s.Open(table, OpenJournal("", nil, nil, quiet))
 	return s
@@ -52,7 +52,7 @@ func TestErrorsAreJSONOnlyForClientsThatAsk(t *testing.T) {
 	s := serverOf(cluster{},
 		Endpoint{Route: "GET /v1/broken",
 			Handler: Get(func(context.Context) (int, error) { return 0, errors.New("<b>") })},
-		Endpoint{Route: "POST /v1/refused", Handler: Inquiry(func(context.Context, None) (None, error) {
+		Endpoint{Route: "POST /v1/refused", Handler: ReadOnlyPost(func(context.Context, None) (None, error) {
 			return None{}, Errorf(http.StatusConflict, "not now")
 		})})
 	for _, c := range []struct {

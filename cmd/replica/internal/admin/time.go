@@ -2,7 +2,7 @@ package admin
 
 import "time"
 
-// UnixTime returns a time in UTC, and the zero time for 0.
+// UnixTime converts Unix seconds to a time in UTC. It returns the zero time for 0.
 func UnixTime(seconds int64) time.Time {
 	if seconds == 0 {
 		return time.Time{}

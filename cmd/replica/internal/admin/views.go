@@ -16,24 +16,25 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Views answers requests for the view, on the admin port and from other replicas.
+// Views serves the api.View, the status of all objects and replicas, on the admin port and to other replicas.
 type Views struct {
 	// Compose returns this replica's own view and its revision. The view is nil if the revision equals known.
 	Compose func(q api.Query, known string) (view *api.View, revision string)
-	// Changes returns channels, of which one is closed when the view may have changed.
+	// Changes returns two channels. One of them is closed when the view may have changed.
 	Changes func() (served, news <-chan struct{})
-	// Following returns the group if another replica leads it, else nil.
-	Following func() Group
-	Proxies   func() []xds.Report // those that are connected to this replica
+	// GroupIfFollower returns the group if another replica is its leader, and nil otherwise.
+	GroupIfFollower func() Group
+	Proxies         func() []xds.Report // the proxies that are connected to this replica
 }
 
-// ViewCall is the name of the call between replicas that Views.Answer answers.
+// ViewCall names the call between replicas that Views.Answer handles.
 const ViewCall = "view"
 
 const (
-	// PartTimeout limits the leader's wait for the part of a view that another replica has.
+	// PartTimeout limits how long the leader waits for another replica's part of a view.
 	PartTimeout = 3 * time.Second
-	// leaderTimeout lets the leader answer without such a part. It is less than the five seconds that clients wait.
+	// leaderTimeout leaves the leader time to respond after PartTimeout has expired. It is less than the five seconds
+	// that clients wait.
 	leaderTimeout = PartTimeout + time.Second
 )
 
@@ -42,11 +43,11 @@ const (
 type viewRequest struct {
 	Query api.Query `json:"query"`
 	Known string    `json:"known"`
-	// how long the leader may wait for a newer view if the client has the current one
+	// Wait is how long the leader may wait for a newer view if the client already has the current view.
 	Wait time.Duration `json:"wait,omitempty"`
 }
 
-// Answer answers a follower.
+// Answer handles a follower's viewRequest.
 func (r Views) Answer(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var request viewRequest
 	if err := json.Unmarshal(body, &request); err != nil {
@@ -82,24 +83,26 @@ func (r Views) encodeView(ctx context.Context, request viewRequest) (body []byte
 }
 
 // Handler returns the handler of GET /v1/view.
-func (r Views) Handler() Handler { return Handler{answer: jsonOf[api.View](), serve: r.serve} }
+func (r Views) Handler() Handler { return Handler{response: jsonContent[api.View](), serve: r.serve} }
 
-// serve answers with the leader's view, so that every replica shows the same. If the leader does not answer, the
-// response is this replica's own view, with a notice. A client that sends the ETag of its last view gets a view only if
-// there is a newer one, else the status 304 (RFC 9110, 13.1.2). It can ask to wait for a newer one (RFC 7240, 4.3).
+// serve responds with the leader's view, so that every replica shows the same view. If the leader does not answer, it
+// responds with this replica's own view and a notice.
+//
+// A client that sends the ETag of its last view gets status 304 unless there is a newer view (RFC 9110, 13.1.2). The
+// client can ask to wait for a newer view (RFC 7240, 4.3).
 func (r Views) serve(c *call) error {
 	q, err := api.ParseQuery(c.req.URL.RawQuery)
 	if err != nil {
 		return Errorf(http.StatusBadRequest, "%w", err)
 	}
-	request := viewRequest{q, c.req.Header.Get("If-None-Match"), waitOf(c.req.Header)}
+	request := viewRequest{q, c.req.Header.Get("If-None-Match"), preferredWait(c.req.Header)}
 	var body []byte
 	var revision string
-	if g := r.Following(); g != nil {
-		if body, revision, err = askLeader(c.req.Context(), g, request); err != nil {
+	if g := r.GroupIfFollower(); g != nil {
+		if body, revision, err = fetchLeaderView(c.req.Context(), g, request); err != nil {
 			return respondWith(c, func(context.Context) (api.View, error) {
 				v, _ := r.Compose(q, "")
-				return withoutLeader(*v, err, r.Proxies()), nil
+				return fallbackView(*v, err, r.Proxies()), nil
 			})
 		}
 	} else if body, revision, err = r.encodeView(c.req.Context(), request); err != nil {
@@ -114,25 +117,25 @@ func (r Views) serve(c *call) error {
 	return nil
 }
 
-// Read returns the view that Handler answers with.
+// Read returns the same view that Handler serves.
 func (r Views) Read(ctx context.Context, q api.Query) (v api.View, err error) {
-	if g := r.Following(); g != nil {
+	if g := r.GroupIfFollower(); g != nil {
 		var body []byte
-		if body, _, err = askLeader(ctx, g, viewRequest{Query: q}); err == nil {
+		if body, _, err = fetchLeaderView(ctx, g, viewRequest{Query: q}); err == nil {
 			err = json.Unmarshal(body, &v)
 			return v, err
 		}
 	}
 	own, _ := r.Compose(q, "")
 	if err != nil {
-		return withoutLeader(*own, err, r.Proxies()), nil
+		return fallbackView(*own, err, r.Proxies()), nil
 	}
 	return *own, nil
 }
 
-// withoutLeader adapts the view of a follower that could not get the leader's. Only the leader has the reports of all
-// proxies and all replicas.
-func withoutLeader(v api.View, why error, own []xds.Report) api.View {
+// fallbackView adds a notice and the local proxies to the view of a follower that could not reach the leader. Only the
+// leader has the reports of all proxies and all replicas.
+func fallbackView(v api.View, why error, own []xds.Report) api.View {
 	v.Proxies = own
 	v.Notice = fmt.Sprintf("the leader did not answer, so only the proxies of this replica are listed, and other "+
 		"replicas are shown as unreachable: try again, or set --server to the leader's admin address (%v)",
@@ -140,8 +143,8 @@ func withoutLeader(v api.View, why error, own []xds.Report) api.View {
 	return v
 }
 
-// waitOf returns how long a client wants to wait for a newer view, at most ten seconds.
-func waitOf(h http.Header) time.Duration {
+// preferredWait returns how long the Prefer header asks to wait for a newer view, at most ten seconds.
+func preferredWait(h http.Header) time.Duration {
 	seconds, ok := strings.CutPrefix(h.Get("Prefer"), "wait=")
 	n, err := strconv.Atoi(seconds)
 	if !ok || err != nil {
@@ -150,8 +153,8 @@ func waitOf(h http.Header) time.Duration {
 	return time.Duration(min(max(n, 0), 10)) * time.Second
 }
 
-// askLeader returns the leader's view as encodeView does.
-func askLeader(ctx context.Context, g Group, v viewRequest) (body []byte, revision string, err error) {
+// fetchLeaderView requests the view from the leader. Its results have the same meaning as encodeView's.
+func fetchLeaderView(ctx context.Context, g Group, v viewRequest) (body []byte, revision string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, v.Wait+leaderTimeout)
 	defer cancel()
 	request, err := json.Marshal(v)
@@ -166,12 +169,12 @@ func askLeader(ctx context.Context, g Group, v viewRequest) (body []byte, revisi
 	if !ok {
 		return nil, "", fmt.Errorf("unexpected answer from the leader: %.40q", answer)
 	}
-	if ungraded.Match(body) {
+	if conditionWithoutSeverity.Match(body) {
 		body = console.WithSeverities(body)
 	}
 	return body, string(first), nil
 }
 
-// ungraded finds a condition in JSON that has no severity, as leaders of v0.4.0 and earlier send it. The search saves
-// decoding the views of other leaders.
-var ungraded = regexp.MustCompile(`"observedGeneration":\d+}`)
+// conditionWithoutSeverity matches a JSON condition that has no severity, as sent by leaders of v0.4.0 and earlier.
+// Searching for it avoids decoding the views of newer leaders.
+var conditionWithoutSeverity = regexp.MustCompile(`"observedGeneration":\d+}`)

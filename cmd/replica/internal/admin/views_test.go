@@ -20,7 +20,7 @@ func (releasedLeader) CallLeader(context.Context, string, []byte) ([]byte, error
 }
 
 func TestTheViewOfAReleasedLeaderGetsSeverities(t *testing.T) {
-	v, err := Views{Following: func() Group { return releasedLeader{} }}.Read(t.Context(), api.Query{})
+	v, err := Views{GroupIfFollower: func() Group { return releasedLeader{} }}.Read(t.Context(), api.Query{})
 	if err != nil || v.Gateways[0].Conditions[0].Grade != api.SeverityError {
 		t.Errorf("got %+v: %v", v.Gateways, err)
 	}

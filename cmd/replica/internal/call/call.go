@@ -1,4 +1,5 @@
-// Package call declares calls between replicas, so that both sides agree on the name, the request and the answer.
+// Package call declares typed calls between replicas, so that both sides agree on the name, the request and the
+// response.
 package call
 
 import (
@@ -11,11 +12,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
-// A Call is the name of a call between replicas, with a request of type Q and an answer of type A in JSON. Replicas of
-// different releases call each other, so the name never changes, and the types only gain optional fields.
+// A Call names a call between replicas, with a JSON request of type Q and a JSON response of type A. Replicas of
+// different releases call each other, so the name must never change, and the types may only gain optional fields.
 type Call[Q, A any] string
 
-// Empty is a request or an answer without a body. Whatever is received in its place is ignored.
+// Empty is a request or response without a body. Any body that is received in its place is ignored.
 type Empty struct{}
 
 // Mux is the part of a *group.Group that receives calls.
@@ -30,12 +31,12 @@ type Caller interface {
 	CallLeader(ctx context.Context, name string, body []byte) ([]byte, error)
 }
 
-// Handle lets f answer the call.
+// Handle registers f as the handler of the call.
 func (c Call[Q, A]) Handle(m Mux, f func(context.Context, Q) (A, error)) {
 	m.Handle(string(c), c.Handler(f))
 }
 
-// HandleAction is like Handle, for a function that obeys group.IsDryRun.
+// HandleAction is like Handle, for a function that changes nothing if group.IsDryRun is true.
 func (c Call[Q, A]) HandleAction(m Mux, f func(context.Context, Q) (A, error)) {
 	m.HandleAction(string(c), c.Handler(f))
 }
@@ -57,15 +58,15 @@ func (c Call[Q, A]) Handler(f func(context.Context, Q) (A, error)) group.Handler
 
 // Ask sends the call to a replica, which may be this one.
 func (c Call[Q, A]) Ask(ctx context.Context, g Caller, replica string, q Q) (A, error) {
-	return exchange[A](q, func(body []byte) ([]byte, error) { return g.Call(ctx, replica, string(c), body) })
+	return roundTrip[A](q, func(body []byte) ([]byte, error) { return g.Call(ctx, replica, string(c), body) })
 }
 
 // AskLeader sends the call to the leader.
 func (c Call[Q, A]) AskLeader(ctx context.Context, g Caller, q Q) (A, error) {
-	return exchange[A](q, func(body []byte) ([]byte, error) { return g.CallLeader(ctx, string(c), body) })
+	return roundTrip[A](q, func(body []byte) ([]byte, error) { return g.CallLeader(ctx, string(c), body) })
 }
 
-func exchange[A any](q any, send func([]byte) ([]byte, error)) (answer A, err error) {
+func roundTrip[A any](q any, send func([]byte) ([]byte, error)) (answer A, err error) {
 	body, err := encode(q)
 	if err == nil {
 		body, err = send(body)
@@ -83,7 +84,8 @@ func encode(v any) ([]byte, error) {
 	return json.Marshal(v)
 }
 
-// decode takes an empty body for a nil pointer, so that a pointer can take the place of Empty in a later release.
+// decode decodes a JSON body. If T is a pointer, an empty body decodes to nil, so that a later release can replace
+// Empty with a pointer type.
 func decode[T any](body []byte) (v T, err error) {
 	_, empty := any(v).(Empty)
 	if !empty && (len(body) > 0 || reflect.TypeFor[T]().Kind() != reflect.Pointer) {
@@ -92,7 +94,7 @@ func decode[T any](body []byte) (v T, err error) {
 	return v, err
 }
 
-// OnLeader returns the function of an admin endpoint that passes its request to the leader.
-func (c Call[Q, A]) OnLeader(member admin.Membership) func(context.Context, Q) (A, error) {
-	return admin.OnLeader[Q, A](member, string(c))
+// ForwardToLeader returns a function for an admin endpoint that sends each request to the leader with this call.
+func (c Call[Q, A]) ForwardToLeader(member admin.Membership) func(context.Context, Q) (A, error) {
+	return admin.ForwardToLeader[Q, A](member, string(c))
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Accepted returns store.Command.Accepted for a command that the leader is about to append. It waits for nothing.
+// Accepted returns the value of store.Command.Accepted for a command that the leader is about to append. It does not
+// block.
 func (p *Progress) Accepted(c store.Command) []uint64 {
 	var keys []store.Key
 	switch {
@@ -29,31 +30,31 @@ func (p *Progress) Accepted(c store.Command) []uint64 {
 		if !store.KeepsProven(k.Kind) {
 			continue
 		}
-		if index := p.acceptedOf(k, known); index > 0 {
+		if index := p.acceptedIndex(k, known); index > 0 {
 			out = append(append(out, make([]uint64, i-len(out))...), index)
 		}
 	}
 	return out
 }
 
-// acceptedOf returns the index up to which all fleets that run a record have accepted it. Fleets without proxies do
-// not count, and if there are only such fleets, it returns 0.
+// acceptedIndex returns the index up to which all fleets that run a record have accepted it. It ignores fleets without
+// proxies, and returns 0 if no fleet has proxies.
 //
-// known holds the answers of fleets that reject nothing, which are the same for all records.
-func (p *Progress) acceptedOf(k store.Key, known map[string]acceptance) uint64 {
+// known caches the results of fleets that reject nothing, which are the same for all records.
+func (p *Progress) acceptedIndex(k store.Key, known map[string]acceptance) uint64 {
 	lowest := uint64(math.MaxUint64)
 	for _, fleet := range p.fleetsOf(k) {
 		a, ok := known[fleet]
 		if !ok {
-			a = p.Acks.accepted(fleet, k)
-			if !a.blamed {
-				a.index = p.Pipeline.Reaches(fleet, a.index)
+			a = p.Acks.fleetAcceptance(fleet, k)
+			if !a.rejectsRecord {
+				a.index = p.Pipeline.EffectiveIndex(fleet, a.index)
 			}
-			if !a.rejects {
+			if !a.rejectsAny {
 				known[fleet] = a
 			}
 		}
-		if a.counts {
+		if a.hasProxies {
 			lowest = min(lowest, a.index)
 		}
 	}
@@ -63,14 +64,14 @@ func (p *Progress) acceptedOf(k store.Key, known map[string]acceptance) uint64 {
 	return lowest
 }
 
-// fleetsOf returns the fleets that may run the stored content of a Gateway, a ListenerSet or a route. It reads the
-// store, because the assembled state is locked during each step.
+// fleetsOf returns the fleets that may run the stored content of a Gateway, ListenerSet or route. It reads the store,
+// because the assembled state is locked during each step of the pipeline.
 func (p *Progress) fleetsOf(k store.Key) (fleets []string) {
 	if k.Kind == record.KindGateway {
 		return []string{record.FleetName(k.Cluster, k.Namespace, k.Name)}
 	}
 	var v struct {
-		Parent  record.Parent // of a ListenerSet
+		Parent  record.Parent // set for a ListenerSet
 		Parents []record.Parent
 		Scope   string
 	}
@@ -80,7 +81,7 @@ func (p *Progress) fleetsOf(k store.Key) (fleets []string) {
 	switch {
 	case k.Kind == record.KindListenerSet:
 		return []string{record.FleetName(k.Cluster, v.Parent.Namespace, v.Parent.Name)}
-	case v.Scope != "": // any Gateway may accept it by default
+	case v.Scope != "": // The route may attach to any default Gateway.
 		return p.Acks.fleetsIn(k.Cluster)
 	}
 	for _, parent := range v.Parents {
@@ -101,15 +102,17 @@ func (a *Acks) fleetsIn(cluster string) []string {
 		func(fleet string) bool { return !strings.HasPrefix(fleet, record.Join(cluster, "")) })
 }
 
-// acceptance is what the connected proxies of a fleet say about a record.
+// acceptance summarizes how far the connected proxies of a fleet have accepted a record.
 type acceptance struct {
-	index   uint64 // the highest at which at least half have accepted it, so one that is stuck holds nothing back
-	counts  bool   // there are such proxies
-	rejects bool   // one of them rejects anything
-	blamed  bool   // one of them rejects this record
+	// index is the highest index at which at least half of the proxies have accepted the record. One stuck proxy
+	// therefore does not hold it back.
+	index         uint64
+	hasProxies    bool // The fleet has connected proxies.
+	rejectsAny    bool // At least one proxy rejects a resource.
+	rejectsRecord bool // At least one proxy rejects this record.
 }
 
-func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
+func (a *Acks) fleetAcceptance(fleet string, k store.Key) (out acceptance) {
 	a.mu.Lock()
 	var indexes []uint64
 	for _, r := range a.proxies[fleet] {
@@ -117,24 +120,24 @@ func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
 			continue
 		}
 		index, rejected := r.Acked, r.Rejected
-		if len(rejected) == 0 && r.Acked <= r.tainted { // it has ACKed nothing since its last rejection
-			rejected = r.refused
+		if len(rejected) == 0 && r.Acked <= r.taintedIndex { // The proxy has ACKed nothing since its last rejection.
+			rejected = r.lastRejections
 		}
-		if blames(rejected, k) { // its ACKs pass over what it rejects
-			index, out.blamed = r.clean, true
+		if blamesRecord(rejected, k) { // The proxy's later ACKs skip the resource that it rejects.
+			index, out.rejectsRecord = r.cleanIndex, true
 		}
-		indexes, out.rejects = append(indexes, index), out.rejects || len(rejected) > 0
+		indexes, out.rejectsAny = append(indexes, index), out.rejectsAny || len(rejected) > 0
 	}
 	a.mu.Unlock()
-	out.counts = len(indexes) > 0
-	if out.counts {
+	out.hasProxies = len(indexes) > 0
+	if out.hasProxies {
 		slices.Sort(indexes)
 		out.index = indexes[len(indexes)/2]
 	}
 	return out
 }
 
-func blames(rejections []xds.Rejection, k store.Key) bool {
+func blamesRecord(rejections []xds.Rejection, k store.Key) bool {
 	return slices.ContainsFunc(rejections, func(r xds.Rejection) bool {
 		_, suspect := r.Parts[assemble.PartID(k)]
 		return suspect

@@ -26,15 +26,15 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// goneAfter is the time after which a proxy that is not connected is gone. It then no longer counts, unless its fleet
-// lists it.
+// goneAfter is how long a proxy must be disconnected to be considered gone. A proxy that is gone no longer counts,
+// unless its fleet lists it.
 const goneAfter = time.Minute
 
 // ReportsCall is the name of the call between replicas that carries a reportBatch.
 const ReportsCall = "reports"
 
-// reportBatch is what a replica sends to the leader: a full report once in each term, and then only changes. If a full
-// report needs several batches, only the last of them is Full.
+// reportBatch carries proxy reports from a replica to the leader. A replica sends a full report once per term, and then
+// only changes. If a full report needs several batches, only the last batch has Full set.
 type reportBatch struct {
 	Session string       `json:"session"`
 	Term    uint64       `json:"term"`
@@ -43,16 +43,16 @@ type reportBatch struct {
 	Reports []xds.Report `json:"reports"`
 }
 
-// maxBatch is the approximate limit of bytes of reports in one call. Replicas reject calls above 16 MiB, and a rejected
-// batch would be sent again forever.
-const maxBatch = 4 << 20
+// maxBatchBytes is the approximate size limit of the reports in one call. Replicas reject calls above 16 MiB, and a
+// rejected batch would be resent forever.
+const maxBatchBytes = 4 << 20
 
 // split divides a batch that is too large for one call.
 func (b reportBatch) split() []reportBatch {
 	size := 0
 	for i, r := range b.Reports {
 		size += r.Size()
-		if size <= maxBatch || i == 0 {
+		if size <= maxBatchBytes || i == 0 {
 			continue
 		}
 		first, rest := b, b
@@ -63,113 +63,117 @@ func (b reportBatch) split() []reportBatch {
 	return []reportBatch{b}
 }
 
-// Hooks tell the status writer about proxies. They are called without a lock, and must not block.
+// Hooks notify the status writer of changes to proxies. They are called without a lock, and must not block.
 type Hooks struct {
-	Changed func() // anything may have changed about any proxy
-	// proxies of one fleet have reported, and whether what they reject has changed
+	Changed func() // Changed is called when the state of any proxy may have changed.
+	// Reported is called when proxies of a fleet have reported. rejections is true if their rejections have changed.
 	Reported func(fleet string, rejections bool)
-	// all statuses must be recomputed, because proxies that were awaited after a start have not reconnected
+	// RecheckAll is called when all statuses must be recomputed, because the proxies that were expected to reconnect
+	// after a start have not done so.
 	RecheckAll func()
-	Received   func()           // a batch was recorded
-	Crashed    func(xds.Report) // a proxy has reported crashes, which may be known already; it may be nil
+	Received   func()           // Received is called after a batch was recorded.
+	Crashed    func(xds.Report) // Crashed is called when a proxy reports crashes, even known ones. It may be nil.
 }
 
-// Acks holds one record for each proxy: on the leader those of all, and on a writer those of its clusters. On every
-// replica, it also holds the reports of that replica's own streams.
+// Acks holds the latest state of each proxy. The leader has all proxies, and a writer has the proxies of its clusters.
+// On every replica, Acks also holds the reports of that replica's own xDS streams.
 type Acks struct {
-	log   *slog.Logger
-	now   func() time.Time
-	hooks Hooks
-	self  string // this replica's id in the group
+	log       *slog.Logger
+	now       func() time.Time
+	hooks     Hooks
+	replicaID string // this replica's id in the group
 
-	mu            sync.Mutex
-	lastRefresh   time.Time                         // when refresh last ran
-	proxies       map[string]map[string]proxyReport // fleet -> proxy -> newest report
-	rejecting     map[string]bool                   // fleets with proxies that reject something
-	last          map[string]laggard                // by fleet; see reached
-	term          uint64                            // in which this replica leads
-	addressed     uint64                            // the newest term in which a replica has taken this one for the leader
-	mirror        mirror
-	subscriptions map[string]*Subscription // by cluster
-	// when this process started; for goneAfter after that, unknown proxies may still reconnect
-	started time.Time
-	early   bool              // converged has returned Early
-	full    map[string]uint64 // the newest term in which a session has sent a full report
-	// session -> proxies in the batches of its full report so far
-	reporting map[string]map[string]bool
-	own       ownReports
-	wake      chan struct{} // holds a token when own has reports to send
-	rejected  chan struct{} // holds a token when a proxy has reported a rejection
+	mu              sync.Mutex
+	lastRefresh     time.Time                         // when refresh last ran
+	proxies         map[string]map[string]proxyReport // fleet -> proxy -> newest report
+	rejectingFleets map[string]bool                   // fleets with proxies that reject something
+	slowest         map[string]slowestProxy           // by fleet; a cache for minAcked
+	term            uint64                            // the term in which this replica leads
+	// newestReportTerm is the newest term in which a replica has sent reports to this replica as the leader.
+	newestReportTerm uint64
+	mirror           mirror
+	subscriptions    map[string]*Subscription // by cluster
+	// started is when this process started. Until goneAfter has passed since then, unknown proxies may still reconnect.
+	started         time.Time
+	returnedEarly   bool              // whether converged has returned a result with Early set
+	fullReportTerms map[string]uint64 // for each session, the newest term in which it has sent a full report
+	// partialReports holds, for each session, the proxies in the batches of its unfinished full report.
+	partialReports  map[string]map[string]bool
+	own             ownReports
+	wake            chan struct{} // signalled when own has reports to send
+	rejectionSignal chan struct{} // signalled when a proxy reports a rejection
 }
 
-// laggard is the proxy of a fleet that has ACKed the lowest index.
-type laggard struct {
-	proxy  string
-	acked  uint64
-	listed int // how many proxies the fleet lists
+// slowestProxy identifies the proxy of a fleet that has ACKed the lowest index.
+type slowestProxy struct {
+	proxy       string
+	acked       uint64
+	listedCount int // how many proxies the fleet lists
 }
 
-// proxyReport is the record of a proxy. Statuses, DNS, drains and rollouts all judge it by connected and gone.
+// proxyReport is the known state of one proxy. Statuses, DNS, drains and rollouts all evaluate it with the methods
+// connected and isGone.
 type proxyReport struct {
 	xds.Report
-	session string
-	silent  bool      // that session is not live, and so cannot report the end of the stream
-	at      time.Time // when it was last reported, or was connected to a live replica
-	// last reports of its other streams, by session: a stream that broke silently is still reported as connected after
-	// the proxy has moved to another replica
-	others  map[string]xds.Report
-	clean   uint64          // the highest index that it has ACKed while it rejected nothing
-	tainted uint64          // the highest index that it has ACKed while it rejected something
-	refused []xds.Rejection // what it rejected last
+	session     string
+	sessionDown bool      // The replica's session is not live, so it cannot report the end of the stream.
+	lastSeen    time.Time // when the proxy was last reported, or was last connected to a live replica
+	// otherStreams holds the last reports of the proxy's other streams, by session. A stream that broke silently is
+	// still reported as connected after the proxy has moved to another replica.
+	otherStreams   map[string]xds.Report
+	cleanIndex     uint64          // the highest index that the proxy ACKed while it rejected nothing
+	taintedIndex   uint64          // the highest index that the proxy ACKed while it rejected a resource
+	lastRejections []xds.Rejection // the proxy's most recent rejections
 }
 
 // connected reports whether a proxy has a stream to a live replica.
-func (p proxyReport) connected() bool { return p.Connected && !p.silent }
+func (p proxyReport) connected() bool { return p.Connected && !p.sessionDown }
 
-// gone reports whether a proxy has not been heard for goneAfter.
-func (p proxyReport) gone(now time.Time) bool { return now.Sub(p.at) >= goneAfter }
+// isGone reports whether a proxy has not been seen for goneAfter.
+func (p proxyReport) isGone(now time.Time) bool { return now.Sub(p.lastSeen) >= goneAfter }
 
-// with returns p updated by a session's report. The report of a stream that ended does not hide a live stream to
-// another replica.
-func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyReport {
-	delete(p.others, session)
+// withReport returns p updated with a report from a session. A report about an ended stream does not replace a live
+// stream to another replica.
+func (p proxyReport) withReport(r xds.Report, session string, now time.Time) proxyReport {
+	delete(p.otherStreams, session)
 	if len(r.Rejected) > 0 {
-		p.tainted, p.refused = max(p.tainted, r.Acked), r.Rejected
-	} else if r.Connected && r.Acked > p.tainted { // a rejection also ends when its resource is removed
-		p.clean = max(p.clean, r.Acked)
+		p.taintedIndex, p.lastRejections = max(p.taintedIndex, r.Acked), r.Rejected
+	} else if r.Connected && r.Acked > p.taintedIndex { // A rejection also ends when its resource is removed.
+		p.cleanIndex = max(p.cleanIndex, r.Acked)
 	}
 	if r.Crashes.Valid() && (p.Crashes == nil || p.Crashes.Total <= r.Crashes.Total) {
-		p.Crashes = r.Crashes // the stream that ended may be newer than one that still seems live
+		p.Crashes = r.Crashes // An ended stream may have newer crashes than a stream that still seems live.
 	} else if !r.Crashes.Valid() {
 		r.Crashes = nil
 	}
 	switch {
 	case r.Connected && p.Connected && p.session != session:
-		if p.others == nil {
-			p.others = map[string]xds.Report{}
+		if p.otherStreams == nil {
+			p.otherStreams = map[string]xds.Report{}
 		}
-		p.others[p.session] = p.Report
+		p.otherStreams[p.session] = p.Report
 	case !r.Connected && p.Connected && p.session != session:
 		return p
 	case !r.Connected:
 		r.Acked = max(r.Acked, p.Acked)
 	}
-	p.Report, p.session, p.silent, p.at = r, session, false, now
+	p.Report, p.session, p.sessionDown, p.lastSeen = r, session, false, now
 	if !r.Connected {
 		return p.withoutStream()
 	}
 	return p
 }
 
-// withoutStream returns p after its stream has ended: the report of another stream, if there is one.
+// withoutStream returns p after its current stream has ended. If the proxy has another stream, that stream's report
+// becomes the current report.
 func (p proxyReport) withoutStream() proxyReport {
 	p.Connected = false
-	for session, r := range p.others {
+	for session, r := range p.otherStreams {
 		if !p.Connected || r.Acked > p.Acked {
 			p.Report, p.session = r, session
 		}
 	}
-	delete(p.others, p.session)
+	delete(p.otherStreams, p.session)
 	return p
 }
 
@@ -178,10 +182,10 @@ func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
 	if !p.Connected || live(p.session) {
 		return p
 	}
-	for session, r := range p.others {
+	for session, r := range p.otherStreams {
 		if live(session) {
-			delete(p.others, session)
-			p.others[p.session] = p.Report
+			delete(p.otherStreams, session)
+			p.otherStreams[p.session] = p.Report
 			p.Report, p.session = r, session
 			break
 		}
@@ -189,28 +193,28 @@ func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
 	return p
 }
 
-// NewAcks returns Acks without reports. All hooks must be set.
+// NewAcks returns an Acks without reports. All hooks except Crashed must be set.
 func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
 	return &Acks{log: log, now: time.Now, hooks: hooks, started: time.Now(),
-		proxies: map[string]map[string]proxyReport{}, rejecting: map[string]bool{}, last: map[string]laggard{},
-		full:      map[string]uint64{},
-		reporting: map[string]map[string]bool{}, subscriptions: map[string]*Subscription{},
-		wake: make(chan struct{}, 1), rejected: make(chan struct{}, 1)}
+		proxies: map[string]map[string]proxyReport{}, rejectingFleets: map[string]bool{},
+		slowest: map[string]slowestProxy{}, fullReportTerms: map[string]uint64{},
+		partialReports: map[string]map[string]bool{}, subscriptions: map[string]*Subscription{},
+		wake: make(chan struct{}, 1), rejectionSignal: make(chan struct{}, 1)}
 }
 
-// Local records the report of one of this replica's own streams. It does not block.
+// Local records a report from one of this replica's own xDS streams. It does not block.
 func (a *Acks) Local(r xds.Report) { a.own.put(r, a.wake) }
 
-// TakeOwn returns the reports of this replica's own streams: all, or those that have changed since the last call. An
-// edge replica uses it in place of Send.
+// TakeOwn returns the reports of this replica's own streams. Unless all is set, it returns only the reports that have
+// changed since the last call. An edge replica uses it instead of Send.
 func (a *Acks) TakeOwn(all bool) []xds.Report { return a.own.take(all) }
 
-// OwnChanged returns a channel that holds a token when TakeOwn has changed reports.
+// OwnChanged returns a channel that is signalled when TakeOwn has changed reports to return.
 func (a *Acks) OwnChanged() <-chan struct{} { return a.wake }
 
 // Send passes the reports of this replica's session to the leader of its group, until ctx is done.
 func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
-	a.self = g.ID()
+	a.replicaID = g.ID()
 	leader := func() (string, uint64, <-chan struct{}) {
 		changed := g.LeaderChanges()
 		id, _ := g.Leader()
@@ -220,8 +224,8 @@ func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
 		func(ctx context.Context, b []byte) error { _, err := g.CallLeader(ctx, ReportsCall, b); return err })
 }
 
-// send passes this replica's reports to the leader until ctx is done. It sends all of them in each term, since a leader
-// that restarts may be elected again before any follower notices that it was down.
+// send passes this replica's reports to the leader until ctx is done. It sends a full report in each term, because a
+// leader that restarts may be re-elected before any follower notices that it was down.
 //
 // The channel that leader returns is closed when leadership moves to another replica, but not when the same leader
 // begins a new term. Therefore send also checks the term every second.
@@ -233,11 +237,11 @@ func (a *Acks) send(ctx context.Context, session string,
 		to, term, changed := leader()
 		pause := time.Second
 		if to != "" {
-			batch := a.take(session, to != sentTo || term != sentInTerm)
+			batch := a.takeBatch(session, to != sentTo || term != sentInTerm)
 			batch.Term = term
-			if to == a.self {
+			if to == a.replicaID {
 				a.receiveOwn(batch)
-			} else if err := deliver(ctx, batch, call); err != nil {
+			} else if err := sendBatch(ctx, batch, call); err != nil {
 				a.log.Debug("proxy reports were not delivered, resending all", "leader", to, "err", err)
 				to, pause = "", 200*time.Millisecond
 			}
@@ -253,8 +257,8 @@ func (a *Acks) send(ctx context.Context, session string,
 	}
 }
 
-// deliver sends a batch, unless it is empty.
-func deliver(ctx context.Context, b reportBatch, call func(ctx context.Context, body []byte) error) error {
+// sendBatch sends a batch, unless it is empty.
+func sendBatch(ctx context.Context, b reportBatch, call func(ctx context.Context, body []byte) error) error {
 	if len(b.Reports) == 0 && !b.Full {
 		return nil
 	}
@@ -273,11 +277,11 @@ func deliver(ctx context.Context, b reportBatch, call func(ctx context.Context, 
 	return nil
 }
 
-func (a *Acks) take(session string, full bool) reportBatch {
+func (a *Acks) takeBatch(session string, full bool) reportBatch {
 	return reportBatch{Session: session, Full: full, Reports: a.own.take(full)}
 }
 
-// HandleReports answers ReportsCall.
+// HandleReports handles ReportsCall.
 func (a *Acks) HandleReports(_ context.Context, _ string, body []byte) ([]byte, error) {
 	var b reportBatch
 	if err := json.Unmarshal(body, &b); err != nil {
@@ -290,22 +294,22 @@ func (a *Acks) HandleReports(_ context.Context, _ string, body []byte) ([]byte, 
 
 // receive records a batch on the leader.
 func (a *Acks) receive(b reportBatch) {
-	fleets := map[string]bool{} // true = its rejections have changed
+	fleets := map[string]bool{} // The value is true if the fleet's rejections have changed.
 	a.mu.Lock()
-	a.addressed = max(a.addressed, b.Term)
+	a.newestReportTerm = max(a.newestReportTerm, b.Term)
 	for _, r := range b.Reports {
-		fleets[r.Fleet] = a.set(a.proxies[r.Fleet][r.Proxy].with(r, b.Session, a.now())) || fleets[r.Fleet]
+		fleets[r.Fleet] = a.setReport(a.proxies[r.Fleet][r.Proxy].withReport(r, b.Session, a.now())) || fleets[r.Fleet]
 		if len(r.Rejected) > 0 {
-			loop.Notify(a.rejected)
+			loop.Notify(a.rejectionSignal)
 		}
 	}
 	if b.More || b.Full {
-		a.noteReported(b)
+		a.addToPartialReport(b)
 	}
 	if b.Full {
-		a.full[b.Session] = max(a.full[b.Session], b.Term)
-		a.dropUnreported(b.Session, a.reporting[b.Session])
-		delete(a.reporting, b.Session)
+		a.fullReportTerms[b.Session] = max(a.fullReportTerms[b.Session], b.Term)
+		a.dropUnreported(b.Session, a.partialReports[b.Session])
+		delete(a.partialReports, b.Session)
 	}
 	a.mu.Unlock()
 	for _, r := range b.Reports {
@@ -321,37 +325,37 @@ func (a *Acks) receive(b reportBatch) {
 	}
 }
 
-// set stores the record of a proxy, and reports whether its rejections have changed. The caller holds mu.
-func (a *Acks) set(r proxyReport) (rejections bool) {
+// setReport stores the state of a proxy, and reports whether its rejections have changed. The caller holds mu.
+func (a *Acks) setReport(r proxyReport) (rejections bool) {
 	if a.proxies[r.Fleet] == nil {
 		a.proxies[r.Fleet] = map[string]proxyReport{}
 	}
 	before := a.proxies[r.Fleet][r.Proxy]
 	a.proxies[r.Fleet][r.Proxy] = r
-	if r.Acked < a.last[r.Fleet].acked { // a new proxy, or a new stream
-		delete(a.last, r.Fleet)
+	if r.Acked < a.slowest[r.Fleet].acked { // A new proxy or a new stream may be slower than the cached one.
+		delete(a.slowest, r.Fleet)
 	}
 	if len(r.Rejected) > 0 {
-		a.rejecting[r.Fleet] = true
+		a.rejectingFleets[r.Fleet] = true
 	}
-	a.publish(r.Fleet, r.Proxy)
+	a.notifySubscriber(r.Fleet, r.Proxy)
 	return !reflect.DeepEqual(before.Rejected, r.Rejected)
 }
 
-// noteReported records the proxies that a session names while it sends a full report. The caller holds mu.
-func (a *Acks) noteReported(b reportBatch) {
-	named := a.reporting[b.Session]
+// addToPartialReport records the proxies in one batch of a session's full report. The caller holds mu.
+func (a *Acks) addToPartialReport(b reportBatch) {
+	named := a.partialReports[b.Session]
 	if named == nil {
 		named = map[string]bool{}
-		a.reporting[b.Session] = named
+		a.partialReports[b.Session] = named
 	}
 	for _, r := range b.Reports {
 		named[r.Fleet+"\x00"+r.Proxy] = true
 	}
 }
 
-// dropUnreported marks proxies of a replica as disconnected if its full report does not name them. The end of their
-// streams was reported to another leader, or was never reported, because the replica restarted or its call was lost.
+// dropUnreported marks a replica's proxies as disconnected if its full report does not include them. The end of their
+// streams was either reported to another leader, or never reported because the replica restarted or its call was lost.
 // The caller holds mu.
 func (a *Acks) dropUnreported(sender string, named map[string]bool) {
 	for name, fleet := range a.proxies {
@@ -360,17 +364,20 @@ func (a *Acks) dropUnreported(sender string, named map[string]bool) {
 				return shard.ReplicaOf(session) == shard.ReplicaOf(sender) &&
 					(session != sender || !named[name+"\x00"+proxy])
 			}
-			maps.DeleteFunc(r.others, func(session string, _ xds.Report) bool { return over(session) })
+			maps.DeleteFunc(r.otherStreams, func(session string, _ xds.Report) bool { return over(session) })
 			if r.Connected && over(r.session) {
-				a.set(r.withoutStream())
+				a.setReport(r.withoutStream())
 			}
 		}
 	}
 }
 
-// refresh updates the last-seen time of proxies that are connected to live sessions. A replica that dies cannot report
-// the end of its streams, so its proxies are gone after goneAfter, and refresh then wakes the status writer. It also
-// deletes those that no fleet lists, since a new pod always has a new name. Without live, it refreshes only the mirror.
+// refresh updates the last-seen time of the proxies that are connected to live sessions. A replica that dies cannot
+// report the end of its streams. Its proxies are therefore gone after goneAfter, and refresh then wakes the status
+// writer.
+//
+// refresh also deletes gone proxies that no fleet lists, because a new pod always has a new name. If live is nil, it
+// refreshes only the mirrored clusters.
 func (a *Acks) refresh(live func(session string) bool, listed func(fleet string) []string) {
 	a.mu.Lock()
 	if live == nil && len(a.mirror.clusters) == 0 {
@@ -386,10 +393,10 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 			r = a.withLiveness(r, live)
 			switch {
 			case r.connected():
-				r.at = now
+				r.lastSeen = now
 				fleet[proxy] = r
-			case !r.gone(now):
-			case !r.gone(a.lastRefresh):
+			case !r.isGone(now):
+			case !r.isGone(a.lastRefresh):
 				left = true
 			case !slices.Contains(listed(name), proxy):
 				delete(fleet, proxy)
@@ -399,10 +406,10 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 			delete(a.proxies, name)
 		}
 	}
-	clear(a.last)
+	clear(a.slowest)
 	a.lastRefresh = now
-	missed := a.early && now.Sub(a.started) >= goneAfter
-	a.early = a.early && !missed
+	missed := a.returnedEarly && now.Sub(a.started) >= goneAfter
+	a.returnedEarly = a.returnedEarly && !missed
 	a.mu.Unlock()
 	if missed {
 		a.hooks.RecheckAll()
@@ -412,40 +419,42 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 	}
 }
 
-// withLiveness stores and returns a record with the state of its session. The caller holds mu.
+// withLiveness updates a proxy's state according to whether its session is live, and stores and returns the result. The
+// caller holds mu.
 func (a *Acks) withLiveness(r proxyReport, live func(session string) bool) proxyReport {
 	if live == nil || !r.Connected {
 		return r
 	}
 	next := r.preferLive(live)
-	next.silent = !live(next.session)
-	if next.session != r.session || next.silent != r.silent {
-		a.set(next)
+	next.sessionDown = !live(next.session)
+	if next.session != r.session || next.sessionDown != r.sessionDown {
+		a.setReport(next)
 	}
 	return next
 }
 
-// Lead begins a term of this replica as leader. It writes no statuses until every live replica has sent a full report
-// in this term. Some of these reports arrive before the leader knows that it leads, so Lead keeps them.
-func (a *Acks) Lead(term uint64) {
+// BeginTerm starts this replica's term as leader. The leader writes no statuses until every live replica has sent a
+// full report in this term. A report can arrive before the leader knows that it was elected, so BeginTerm keeps the
+// reports of this term.
+func (a *Acks) BeginTerm(term uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.term, a.mirror = term, mirror{}
-	clear(a.reporting)
-	maps.DeleteFunc(a.full, func(_ string, in uint64) bool { return in < term })
-	for _, fleet := range a.proxies { // What is left of earlier terms proves no connection.
+	clear(a.partialReports)
+	maps.DeleteFunc(a.fullReportTerms, func(_ string, in uint64) bool { return in < term })
+	for _, fleet := range a.proxies { // A report from an earlier term does not prove that the proxy is connected.
 		for proxy, r := range fleet {
-			r.silent = a.full[r.session] < term
+			r.sessionDown = a.fullReportTerms[r.session] < term
 			fleet[proxy] = r
 		}
 	}
 }
 
-// complete reports whether all these sessions have sent a full report in this term.
-func (a *Acks) complete(sessions []string) bool {
+// hasFullReports reports whether each of the sessions has sent a full report in this term.
+func (a *Acks) hasFullReports(sessions []string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !slices.ContainsFunc(sessions, func(s string) bool { return a.full[s] < a.term })
+	return !slices.ContainsFunc(sessions, func(s string) bool { return a.fullReportTerms[s] < a.term })
 }
 
 // All returns the reports of all proxies that are not gone, sorted by fleet and name.
@@ -455,7 +464,7 @@ func (a *Acks) All() []xds.Report {
 	var out []xds.Report
 	for _, fleet := range a.proxies {
 		for _, r := range fleet {
-			if !r.gone(a.now()) {
+			if !r.isGone(a.now()) {
 				out = append(out, r.Report)
 			}
 		}
@@ -473,18 +482,18 @@ func (a *Acks) Crashes(fleet, proxy string) *xds.Crashes {
 	return a.proxies[fleet][proxy].Crashes
 }
 
-// converged returns how many proxies of a fleet have ACKed an index. It includes only rejections for which the record
-// part is blamed.
+// converged returns how many proxies of a fleet have ACKed an index. It includes only the rejections that are
+// attributed to the record with the key part.
 func (a *Acks) converged(fleet string, index uint64, part record.Key, counting []string) status.Convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out status.Convergence
 	id := assemble.PartID(part)
-	for _, r := range a.counted(a.proxies[fleet], counting) {
+	for _, r := range a.countedReports(a.proxies[fleet], counting) {
 		out.Counted++
 		if r.Acked >= index {
 			out.Acked++
-		} else if r.at.IsZero() {
+		} else if r.lastSeen.IsZero() {
 			out.Silent++
 		}
 		for _, rej := range r.Rejected {
@@ -494,13 +503,13 @@ func (a *Acks) converged(fleet string, index uint64, part record.Key, counting [
 		}
 	}
 	out.Early = out.Counted == 0 && counting == nil && a.now().Sub(a.started) < goneAfter
-	a.early = a.early || out.Early
+	a.returnedEarly = a.returnedEarly || out.Early
 	return out
 }
 
-// counted returns the proxies that count: those that the fleet lists or, if it lists none, those that are not
-// gone. The report of a proxy that was never heard of is zero. The caller holds mu.
-func (a *Acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
+// countedReports yields the proxies that count towards a fleet's status. These are the listed proxies or, if listed is
+// nil, all proxies that are not gone. A listed proxy that has never reported has a zero report. The caller holds mu.
+func (a *Acks) countedReports(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
 	return func(yield func(string, proxyReport) bool) {
 		for _, name := range listed {
 			if !yield(name, known[name]) {
@@ -512,26 +521,27 @@ func (a *Acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[
 		}
 		now := a.now()
 		for name, r := range known {
-			if !r.gone(now) && !yield(name, r) {
+			if !r.isGone(now) && !yield(name, r) {
 				return
 			}
 		}
 	}
 }
 
-// reached returns the highest index that every counted proxy of a fleet has ACKed, and whether one of them rejects
-// something. A thousand proxies ACK a change in hundreds of batches, so reached scans all of them only if the slowest
-// one may have changed.
-func (a *Acks) reached(fleet string, listed []string) (index uint64, rejects bool) {
+// minAcked returns the highest index that every counted proxy of a fleet has ACKed, and whether any of them rejects a
+// resource. A thousand proxies ACK a change in hundreds of batches, so minAcked scans all proxies only if the slowest
+// proxy may have changed.
+func (a *Acks) minAcked(fleet string, listed []string) (index uint64, rejects bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known := a.proxies[fleet]
-	if l, ok := a.last[fleet]; ok && !a.rejecting[fleet] && known[l.proxy].Acked == l.acked && len(listed) == l.listed {
+	if l, ok := a.slowest[fleet]; ok && !a.rejectingFleets[fleet] && known[l.proxy].Acked == l.acked &&
+		len(listed) == l.listedCount {
 		return l.acked, false
 	}
-	last := laggard{acked: math.MaxUint64, listed: len(listed)}
+	last := slowestProxy{acked: math.MaxUint64, listedCount: len(listed)}
 	counted := false
-	for name, r := range a.counted(known, listed) {
+	for name, r := range a.countedReports(known, listed) {
 		if r.Acked < last.acked {
 			last.proxy, last.acked = name, r.Acked
 		}
@@ -540,35 +550,35 @@ func (a *Acks) reached(fleet string, listed []string) (index uint64, rejects boo
 	if !counted {
 		return 0, false
 	}
-	a.last[fleet] = last
+	a.slowest[fleet] = last
 	return last.acked, rejects
 }
 
-// rejections returns the pins that follow from the rejections of all proxies. A record is pinned if two proxies of a
-// fleet, or its only one, blame it for a rejection.
-func (a *Acks) rejections() []store.Pin {
+// pinsForRejections returns the pins that the current rejections call for. A record is pinned if two proxies of a fleet
+// reject it, or if the fleet's only connected proxy does.
+func (a *Acks) pinsForRejections() []store.Pin {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []store.Pin
-	for fleet := range a.rejecting {
+	for fleet := range a.rejectingFleets {
 		proxies, rejects := a.proxies[fleet], false
 		connected := 0
 		votes := map[store.Pin]int{} // by key and hash
 		reasons := map[store.Pin]string{}
 		for _, r := range proxies {
-			rejects = rejects || len(r.Rejected) > 0 || len(r.others) > 0
+			rejects = rejects || len(r.Rejected) > 0 || len(r.otherStreams) > 0
 			if !r.connected() {
 				continue
 			}
 			connected++
-			for _, pin := range a.blamed(fleet, r.Rejected) {
+			for _, pin := range a.pinsForProxy(fleet, r.Rejected) {
 				vote := store.Pin{Key: pin.Key, Hash: pin.Hash, Fleet: fleet}
 				votes[vote]++
 				reasons[vote] = pin.Reason
 			}
 		}
 		if !rejects {
-			delete(a.rejecting, fleet)
+			delete(a.rejectingFleets, fleet)
 		}
 		for pin, n := range votes {
 			if n >= min(2, connected) {
@@ -584,8 +594,8 @@ func (a *Acks) rejections() []store.Pin {
 	return out
 }
 
-// blamed returns the pins that follow from one proxy's rejections, one for each record and hash.
-func (a *Acks) blamed(fleet string, rejections []xds.Rejection) map[string]store.Pin {
+// pinsForProxy returns the pins that one proxy's rejections call for, one for each record and hash.
+func (a *Acks) pinsForProxy(fleet string, rejections []xds.Rejection) map[string]store.Pin {
 	out := map[string]store.Pin{}
 	for _, rej := range rejections {
 		for part, hash := range rej.Parts {

@@ -10,26 +10,28 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// ownReports holds the reports of this replica's own streams, for the leader. The zero value has none.
+// ownReports buffers the reports of this replica's own xDS streams for the leader. The zero value is empty and ready
+// for use.
 type ownReports struct {
-	mu        sync.Mutex
-	byProxy   map[proxyID]*ownReport
-	unsent    []*ownReport
-	gathering bool // a report has arrived since the last take
+	mu           sync.Mutex
+	byProxy      map[proxyID]*ownReport
+	unsent       []*ownReport
+	batchStarted bool // a report has arrived since the last take
 }
 
 type proxyID struct{ fleet, proxy string }
 
 type ownReport struct {
 	xds.Report
-	unsent bool // it is in ownReports.unsent
+	unsent bool // whether the report is in ownReports.unsent
 }
 
-// A batch costs a call to the leader and a pass of its status writer, however small it is. So a replica with many
-// proxies gathers their reports before it sends them: for 20 ms if it has a thousand, not at all with fewer than 50.
+// Every batch, however small, costs a call to the leader and a pass of its status writer. A replica with many proxies
+// therefore delays a batch to collect more reports. The delay is 20 ms for a thousand proxies, and zero for fewer than
+// 50.
 const (
-	gatherPerProxy       = 20 * time.Microsecond
-	minGather, maxGather = time.Millisecond, 100 * time.Millisecond
+	batchDelayPerProxy           = 20 * time.Microsecond
+	minBatchDelay, maxBatchDelay = time.Millisecond, 100 * time.Millisecond
 )
 
 // put stores the newest report of a proxy, and notifies wake when it is time for a batch. It does not block.
@@ -47,14 +49,14 @@ func (o *ownReports) put(r xds.Report, wake chan struct{}) {
 	}
 	own.Report = r
 	o.markUnsent(own)
-	if o.gathering {
+	if o.batchStarted {
 		return
 	}
-	o.gathering = true
-	if pause := time.Duration(len(o.byProxy)) * gatherPerProxy; pause < minGather {
+	o.batchStarted = true
+	if pause := time.Duration(len(o.byProxy)) * batchDelayPerProxy; pause < minBatchDelay {
 		loop.Notify(wake)
 	} else {
-		time.AfterFunc(min(pause, maxGather), func() { loop.Notify(wake) })
+		time.AfterFunc(min(pause, maxBatchDelay), func() { loop.Notify(wake) })
 	}
 }
 
@@ -64,7 +66,7 @@ func (o *ownReports) markUnsent(r *ownReport) {
 	}
 }
 
-// take returns all reports if full is set, and otherwise those that have changed since the last call.
+// take returns all reports if full is set. Otherwise it returns the reports that have changed since the last call.
 func (o *ownReports) take(full bool) []xds.Report {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -72,12 +74,12 @@ func (o *ownReports) take(full bool) []xds.Report {
 	if full {
 		taken = slices.Collect(maps.Values(o.byProxy))
 	}
-	o.unsent, o.gathering = nil, false
+	o.unsent, o.batchStarted = nil, false
 	out := slices.Grow([]xds.Report(nil), len(taken))
 	for _, r := range taken {
 		out, r.unsent = append(out, r.Report), false
 		if !r.Connected && full {
-			o.markUnsent(r) // it is deleted after the leader has received it once more
+			o.markUnsent(r) // Send the report once more, and delete it then.
 		} else if !r.Connected {
 			delete(o.byProxy, proxyID{r.Fleet, r.Proxy})
 		}
@@ -85,7 +87,7 @@ func (o *ownReports) take(full bool) []xds.Report {
 	return out
 }
 
-// receiveOwn records a batch of this replica while it leads, which saves encoding and decoding it.
+// receiveOwn records the leader's own batch directly, without encoding and decoding it.
 func (a *Acks) receiveOwn(b reportBatch) {
 	if len(b.Reports) > 0 || b.Full {
 		a.receive(b)

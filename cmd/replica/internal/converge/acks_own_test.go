@@ -20,13 +20,13 @@ func TestReportsAreGathered(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			a := newAcks()
 			batches, calls := 0, 0
-			a.self, a.hooks.Received = "self", func() { batches++ }
+			a.replicaID, a.hooks.Received = "self", func() { batches++ }
 			ack := func(index uint64) {
 				for i := range c.proxies {
 					a.Local(xds.Report{Fleet: "f", Proxy: fmt.Sprint(i), Connected: true, Acked: index})
 					time.Sleep(50 * time.Millisecond / time.Duration(c.proxies))
 				}
-				time.Sleep(maxGather)
+				time.Sleep(maxBatchDelay)
 				synctest.Wait()
 			}
 			go a.send(t.Context(), "self@1", func() (string, uint64, <-chan struct{}) { return c.leader, 1, nil },
@@ -37,7 +37,7 @@ func TestReportsAreGathered(t *testing.T) {
 			if batches != c.batches || calls != c.calls {
 				t.Errorf("%+v: %d batches in %d calls", c, batches, calls)
 			}
-			if index, _ := a.reached("f", nil); c.leader == "self" && index != 2 {
+			if index, _ := a.minAcked("f", nil); c.leader == "self" && index != 2 {
 				t.Errorf("the leader knows of index %d, want 2", index)
 			}
 		})

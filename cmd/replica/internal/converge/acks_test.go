@@ -34,17 +34,17 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 			leader.receive(reportBatch{Session: "b@1", Reports: []xds.Report{on("b", "leaves", false)}})
 		}, everybody},
 		{"a proxy that left under another leader is awaited forever", func(leader *Acks) {
-			leader.Lead(2)
+			leader.BeginTerm(2)
 			leader.receive(reportBatch{Session: "a@1", Full: true, Reports: []xds.Report{on("a", "stays", true)}})
 			leader.receive(reportBatch{Session: "b@1", Full: true})
 		}, everybody},
 		{"a proxy whose end was not reported is awaited forever", func(leader *Acks) {
 			b := newAcks()
 			b.Local(on("b", "leaves", true))
-			b.take("b@1", true)
+			b.takeBatch("b@1", true)
 			b.Local(on("b", "leaves", false))
-			b.take("b@1", false) // lost in transit: a full report follows
-			leader.receive(b.take("b@1", true))
+			b.takeBatch("b@1", false) // lost in transit: a full report follows
+			leader.receive(b.takeBatch("b@1", true))
 		}, everybody},
 		{"a proxy of a restarted replica is awaited forever", func(leader *Acks) {
 			leader.receive(reportBatch{Session: "b@2", Full: true})
@@ -166,14 +166,14 @@ func TestEveryTermGetsFullReports(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			leader := newAcks()
-			leader.Lead(5)
+			leader.BeginTerm(5)
 			leader.receive(reportBatch{Session: "b@1", Term: c.before, Full: true})
-			leader.Lead(7)
-			if got := leader.complete([]string{"b@1"}); got != c.want {
+			leader.BeginTerm(7)
+			if got := leader.hasFullReports([]string{"b@1"}); got != c.want {
 				t.Errorf("complete: %v", got)
 			}
 			leader.receive(reportBatch{Session: "b@1", Term: 7, Full: true})
-			if !leader.complete([]string{"b@1"}) || leader.complete([]string{"b@1", "c@1"}) {
+			if !leader.hasFullReports([]string{"b@1"}) || leader.hasFullReports([]string{"b@1", "c@1"}) {
 				t.Error("in its own term")
 			}
 		})
@@ -229,7 +229,7 @@ func TestReportsOfManyProxiesAreDivided(t *testing.T) {
 	leader.receive(reportBatch{Session: "r@1", Full: true,
 		Reports: []xds.Report{{Fleet: "f", Proxy: "gone", Connected: true}}})
 	calls := 0
-	err := deliver(t.Context(), own.take("r@1", true), func(_ context.Context, body []byte) error {
+	err := sendBatch(t.Context(), own.takeBatch("r@1", true), func(_ context.Context, body []byte) error {
 		calls++
 		var b reportBatch
 		if err := json.Unmarshal(body, &b); err != nil || len(body) > 8<<20 {
@@ -305,7 +305,7 @@ func TestReached(t *testing.T) {
 		{func() { listed = nil }, 2, true}, // all that were seen count
 	} {
 		step.do()
-		if got, rejects := a.reached("f", listed); got != step.want || rejects != step.rejects {
+		if got, rejects := a.minAcked("f", listed); got != step.want || rejects != step.rejects {
 			t.Errorf("step %d: got %d, %v; want %d, %v", i, got, rejects, step.want, step.rejects)
 		}
 	}
@@ -325,10 +325,10 @@ func FuzzReports(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		leader := newAcks()
-		leader.Lead(1)
+		leader.BeginTerm(1)
 		_, _ = leader.HandleReports(t.Context(), "b-1", body)
 		leader.refresh(func(string) bool { return true }, func(string) []string { return nil })
 		leader.converged("dev/default/gw", 1, record.Key{}, nil)
-		leader.rejections()
+		leader.pinsForRejections()
 	})
 }

@@ -18,18 +18,18 @@ import (
 // podCheckInterval is the interval at which the pods of connected proxies are checked.
 const podCheckInterval = 3 * time.Minute
 
-// Departed holds the proxies whose pods were deleted while they were connected. Their certificates remain valid for
-// days, but such a proxy is neither served nor issued another certificate.
+// Departed holds the proxies whose pods were deleted while the proxies were connected. Their certificates remain valid
+// for days, but these proxies get neither configuration nor new certificates.
 type Departed struct {
-	mu    sync.Mutex
-	since map[xds.Identity]time.Time
+	mu         sync.Mutex
+	detectedAt map[xds.Identity]time.Time
 }
 
 // Has reports whether the pod of a proxy was deleted.
 func (d *Departed) Has(who xds.Identity) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_, gone := d.since[who]
+	_, gone := d.detectedAt[who]
 	return gone
 }
 
@@ -41,38 +41,41 @@ func (d *Departed) Refuse(who xds.Identity) error {
 	return nil
 }
 
-// note records the connected proxies of a cluster whose pods do not exist, and returns how many are new. The pods must
-// have been listed after the proxies were seen connected. One wrong list must not cut off a fleet: a pod that reappears
-// is served again, and a list without any of the proxies is ignored.
-func (d *Departed) note(connected []xds.Identity, there map[string]bool, now time.Time) int {
+// update records which connected proxies of a cluster have no pod in existing, and returns how many it has added. The
+// pods must have been listed after the proxies were seen connected.
+//
+// One wrong pod list must not cut off a fleet. A pod that reappears is therefore served again, and a list that contains
+// none of the proxies is ignored.
+func (d *Departed) update(connected []xds.Identity, existing map[string]bool, now time.Time) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.since == nil {
-		d.since = map[xds.Identity]time.Time{}
+	if d.detectedAt == nil {
+		d.detectedAt = map[xds.Identity]time.Time{}
 	}
-	for who, since := range d.since {
-		if there[who.Proxy] || now.Sub(since) > enroll.MaxRenewal { // its certificate has expired
-			delete(d.since, who)
+	for who, since := range d.detectedAt {
+		// The pod is back, or its certificate has expired.
+		if existing[who.Proxy] || now.Sub(since) > enroll.MaxRenewal {
+			delete(d.detectedAt, who)
 		}
 	}
-	if !slices.ContainsFunc(connected, func(who xds.Identity) bool { return there[who.Proxy] }) {
+	if !slices.ContainsFunc(connected, func(who xds.Identity) bool { return existing[who.Proxy] }) {
 		return 0
 	}
-	before := len(d.since)
+	before := len(d.detectedAt)
 	for _, who := range connected {
-		if _, known := d.since[who]; !known && IsUID(who.Proxy) && !there[who.Proxy] {
-			d.since[who] = now
+		if _, known := d.detectedAt[who]; !known && IsUID(who.Proxy) && !existing[who.Proxy] {
+			d.detectedAt[who] = now
 		}
 	}
-	return len(d.since) - before
+	return len(d.detectedAt) - before
 }
 
-// clusters returns the clusters of departed proxies.
+// clusters returns the member clusters that have proxies with deleted pods.
 func (d *Departed) clusters() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	of := map[string]bool{}
-	for who := range d.since {
+	for who := range d.detectedAt {
 		of[who.Cluster] = true
 	}
 	return slices.Collect(maps.Keys(of))
@@ -83,11 +86,11 @@ func IsUID(proxy string) bool { return len(proxy) == 36 && strings.Count(proxy, 
 
 // PodChecker finds the connected proxies whose pods were deleted.
 type PodChecker struct {
-	Departed *Departed
-	Server   *xds.Server
-	// InPods reports whether the proxies of a fleet run in pods that Fleetgate has created.
-	InPods func(fleet string) bool
-	// Lister returns the function that lists the UIDs of those pods in a cluster, or nil if there is none.
+	Deleted *Departed
+	Server  *xds.Server
+	// RunsInPods reports whether the proxies of a fleet run in pods that Fleetgate has created.
+	RunsInPods func(fleet string) bool
+	// Lister returns a function that lists the UIDs of the proxy pods in a cluster, or nil if they cannot be listed.
 	Lister func(cluster string) func(context.Context) (map[string]bool, error)
 	Log    *slog.Logger
 }
@@ -103,11 +106,11 @@ func (c *PodChecker) Run(ctx context.Context) error {
 func (c *PodChecker) disconnectDeletedPods(ctx context.Context) {
 	connected := map[string][]xds.Identity{}
 	for _, who := range c.Server.Identities() {
-		if c.InPods(who.Fleet()) {
+		if c.RunsInPods(who.Fleet()) {
 			connected[who.Cluster] = append(connected[who.Cluster], who)
 		}
 	}
-	for _, cluster := range c.Departed.clusters() { // their pods may exist after all
+	for _, cluster := range c.Deleted.clusters() { // Check these clusters again, because a pod may exist after all.
 		if _, asked := connected[cluster]; !asked {
 			connected[cluster] = nil
 		}
@@ -124,7 +127,7 @@ func (c *PodChecker) disconnectDeletedPods(ctx context.Context) {
 				c.Log.Debug("cannot determine which pods were deleted", "cluster", cluster, "err", err)
 				return
 			}
-			if n := c.Departed.note(proxies, there, time.Now()); n > 0 {
+			if n := c.Deleted.update(proxies, there, time.Now()); n > 0 {
 				c.Log.Info("disconnected proxies whose pods were deleted", "cluster", cluster, "proxies", n)
 			}
 		})

@@ -17,15 +17,15 @@ func TestWhoseDeletedPodIsNotServed(t *testing.T) {
 		proxy("edge-1")
 	var d Departed
 	now := time.Now()
-	if n := d.note([]xds.Identity{lives, gone, byHand}, map[string]bool{lives.Proxy: true}, now); n != 1 {
+	if n := d.update([]xds.Identity{lives, gone, byHand}, map[string]bool{lives.Proxy: true}, now); n != 1 {
 		t.Errorf("%d are gone, want one", n)
 	}
 	if d.Refuse(lives) != nil || d.Refuse(byHand) != nil || d.Refuse(gone) == nil || !d.Has(gone) {
-		t.Errorf("not served are %v", d.since)
+		t.Errorf("not served are %v", d.detectedAt)
 	}
-	d.note(nil, nil, now.Add(enroll.MaxRenewal+time.Second))
-	if len(d.since) > 0 {
-		t.Errorf("%v are still refused, although their certificates have expired", d.since)
+	d.update(nil, nil, now.Add(enroll.MaxRenewal+time.Second))
+	if len(d.detectedAt) > 0 {
+		t.Errorf("%v are still refused, although their certificates have expired", d.detectedAt)
 	}
 }
 
@@ -36,14 +36,14 @@ func TestOneWrongPodListDisconnectsNoProxy(t *testing.T) {
 	b := xds.Identity{Cluster: "c", Namespace: "n", Gateway: "g", Proxy: "22222222-2222-4222-8222-222222222222"}
 	var d Departed
 	now := time.Now()
-	if n := d.note([]xds.Identity{a, b}, nil, now); n > 0 {
+	if n := d.update([]xds.Identity{a, b}, nil, now); n > 0 {
 		t.Errorf("an empty list disconnected %d proxies", n)
 	}
-	d.note([]xds.Identity{a, b}, map[string]bool{a.Proxy: true}, now)
+	d.update([]xds.Identity{a, b}, map[string]bool{a.Proxy: true}, now)
 	if d.Refuse(b) == nil || !slices.Equal(d.clusters(), []string{"c"}) {
-		t.Errorf("not served are %v", d.since)
+		t.Errorf("not served are %v", d.detectedAt)
 	}
-	d.note([]xds.Identity{a}, map[string]bool{a.Proxy: true, b.Proxy: true}, now)
+	d.update([]xds.Identity{a}, map[string]bool{a.Proxy: true, b.Proxy: true}, now)
 	if err := d.Refuse(b); err != nil {
 		t.Errorf("refused although its pod exists again: %v", err)
 	}

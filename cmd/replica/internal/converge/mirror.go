@@ -13,20 +13,22 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// The writer of a member cluster mirrors the leader's records of that cluster's proxies.
+// The writer of a member cluster keeps a mirror of the leader's state for that cluster's proxies.
 
-// An Excerpt has the records that have changed since the last one of a Subscription.
-type Excerpt struct {
-	// Full means that the excerpt has all records of Clusters, and replaces the mirror.
+// A MirrorUpdate holds the proxy records that have changed since a Subscription's previous update.
+type MirrorUpdate struct {
+	// Full means that the update has all proxy records of Clusters, and replaces the mirror.
 	Full     bool          `json:",omitempty"`
 	Clusters []string      `json:",omitempty"`
-	Uptime   time.Duration `json:",omitempty"` // Uptime is the leader's.
+	Uptime   time.Duration `json:",omitempty"` // the leader's uptime
 	Proxies  []ProxyRecord `json:",omitempty"`
-	// Fleets has the index of each fleet's last change on the leader, which serves at least the index Served. Proxies
-	// acknowledge those indexes, and the writer's may be higher: see serving.AlignCall. 0 means that a fleet is gone.
+	// Fleets maps each fleet to the index of its last change on the leader, or to 0 if the fleet is gone. The leader
+	// serves at least the index Served. Proxies acknowledge the leader's indexes, and the writer's own indexes may be
+	// higher: see serving.AlignCall.
 	Fleets map[string]uint64 `json:",omitempty"`
 	Served uint64
-	// Aligned means that the indexes of all other fleets are unchanged. Otherwise Fleets has only those of Proxies.
+	// Aligned means that the indexes of all fleets that are missing from Fleets are unchanged. Otherwise Fleets covers
+	// only the fleets in Proxies.
 	Aligned bool `json:",omitempty"`
 }
 
@@ -35,28 +37,29 @@ type ProxyRecord struct {
 	Report  xds.Report
 	Session string
 	Silent  bool          `json:",omitempty"`
-	Age     time.Duration // Age is the time since the proxy was last heard.
+	Age     time.Duration // the time since the proxy was last seen
 }
 
-// A Subscription follows the records of some clusters, on the leader. A nil one follows none.
+// A Subscription tracks changes to the proxy records of a set of clusters, on the leader. A nil Subscription tracks
+// nothing.
 type Subscription struct {
 	progress *Progress
 	clusters []string
 	wake     func()
-	changed  map[proxyID]bool // Acks.mu guards changed.
+	changed  map[proxyID]bool // guarded by Acks.mu
 
-	taken  bool
-	fleets map[string]uint64
-	// served and aligned are the index and the time of the last excerpt that was Aligned.
-	served  uint64
-	aligned time.Time
+	sentFull    bool
+	sentIndexes map[string]uint64
+	// alignedIndex and alignedAt are the served index and the time of the last update with Aligned set.
+	alignedIndex uint64
+	alignedAt    time.Time
 }
 
-// Subscribe follows the records of some clusters, in place of any earlier Subscription for them. wake is called after
-// each change, and must not block.
+// Subscribe tracks the proxy records of the given clusters, and replaces any earlier Subscription for them. wake is
+// called after each change, and must not block.
 func (p *Progress) Subscribe(clusters []string, wake func()) *Subscription {
 	s := &Subscription{progress: p, clusters: clusters, wake: wake, changed: map[proxyID]bool{},
-		fleets: map[string]uint64{}}
+		sentIndexes: map[string]uint64{}}
 	a := p.Acks
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -78,8 +81,8 @@ func clusterOf(fleet string) string {
 	return cluster
 }
 
-// publish notes that the record of a proxy has changed. The caller holds mu.
-func (a *Acks) publish(fleet, proxy string) {
+// notifySubscriber tells the cluster's Subscription that a proxy's record has changed. The caller holds mu.
+func (a *Acks) notifySubscriber(fleet, proxy string) {
 	if s := a.subscriptions[clusterOf(fleet)]; s != nil {
 		s.changed[proxyID{fleet, proxy}] = true
 		s.wake()
@@ -97,39 +100,41 @@ func (s *Subscription) Close() {
 	maps.DeleteFunc(a.subscriptions, func(_ string, other *Subscription) bool { return other == s })
 }
 
-// Take returns the next excerpt, or nil if no record has changed. With align, a higher served index is a change too.
-// Without it, the indexes of all fleets are compared only once a second. It must not be called concurrently.
-func (s *Subscription) Take(align bool) *Excerpt {
+// Take returns the next update, or nil if no record has changed. If align is set, a higher served index also counts as
+// a change. Otherwise the indexes of all fleets are compared at most once a second. Take must not be called
+// concurrently.
+func (s *Subscription) Take(align bool) *MirrorUpdate {
 	if s == nil {
 		return nil
 	}
 	e, pipe, now := s.takeRecords(), s.progress.Pipeline, s.progress.Acks.now()
 	e.Served, e.Fleets = pipe.ServedIndex(), map[string]uint64{}
-	e.Aligned = e.Served != s.served && len(s.fleets) > 0 &&
-		(align || len(e.Proxies) > 0 && now.Sub(s.aligned) >= time.Second)
+	e.Aligned = e.Served != s.alignedIndex && len(s.sentIndexes) > 0 &&
+		(align || len(e.Proxies) > 0 && now.Sub(s.alignedAt) >= time.Second)
 	if !e.Full && len(e.Proxies) == 0 && !e.Aligned {
 		return nil
 	}
 	for _, r := range e.Proxies {
 		last := pipe.Due(r.Report.Fleet, math.MaxUint64)
-		s.fleets[r.Report.Fleet], e.Fleets[r.Report.Fleet] = last, last
+		s.sentIndexes[r.Report.Fleet], e.Fleets[r.Report.Fleet] = last, last
 	}
 	if e.Aligned {
-		s.served, s.aligned = e.Served, now
-		s.align(e.Fleets)
+		s.alignedIndex, s.alignedAt = e.Served, now
+		s.addChangedIndexes(e.Fleets)
 	}
 	return e
 }
 
-// align adds the indexes that differ from those that were sent, and forgets the fleets of which nothing is left.
-func (s *Subscription) align(changed map[string]uint64) {
-	for fleet, sent := range s.fleets {
+// addChangedIndexes adds to changed each fleet whose index differs from the index last sent. It forgets fleets that
+// have neither an index nor proxy records.
+func (s *Subscription) addChangedIndexes(changed map[string]uint64) {
+	for fleet, sent := range s.sentIndexes {
 		last := s.progress.Pipeline.Due(fleet, math.MaxUint64)
 		if last != sent {
-			s.fleets[fleet], changed[fleet] = last, last
+			s.sentIndexes[fleet], changed[fleet] = last, last
 		}
 		if last == 0 && !s.progress.Acks.hasRecords(fleet) {
-			delete(s.fleets, fleet)
+			delete(s.sentIndexes, fleet)
 		}
 	}
 }
@@ -140,38 +145,39 @@ func (a *Acks) hasRecords(fleet string) bool {
 	return len(a.proxies[fleet]) > 0
 }
 
-func (s *Subscription) takeRecords() *Excerpt {
-	a, e := s.progress.Acks, &Excerpt{}
+func (s *Subscription) takeRecords() *MirrorUpdate {
+	a, e := s.progress.Acks, &MirrorUpdate{}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	now := a.now()
-	if !s.taken {
-		e.Full, e.Clusters, e.Uptime, s.taken = true, s.clusters, now.Sub(a.started), true
+	if !s.sentFull {
+		e.Full, e.Clusters, e.Uptime, s.sentFull = true, s.clusters, now.Sub(a.started), true
 	}
 	for id := range s.changed {
 		if r, known := a.proxies[id.fleet][id.proxy]; known {
-			e.Proxies = append(e.Proxies, ProxyRecord{r.Report, r.session, r.silent, now.Sub(r.at)})
+			e.Proxies = append(e.Proxies, ProxyRecord{r.Report, r.session, r.sessionDown, now.Sub(r.lastSeen)})
 		}
 	}
 	clear(s.changed)
 	return e
 }
 
-// mirror says which records of a replica are copies of the leader's. The zero value has none.
+// mirror tracks which of a replica's proxy records are copies of the leader's. The zero value mirrors nothing.
 type mirror struct {
-	clusters map[string]bool
-	fleets   map[string]leaderIndex
-	served   uint64 // served is that of the last excerpt that was Aligned.
+	clusters     map[string]bool
+	fleets       map[string]leaderIndex
+	alignedIndex uint64 // MirrorUpdate.Served of the last update with Aligned set
 }
 
-// leaderIndex is an entry of Excerpt.Fleets, with Excerpt.Served.
-type leaderIndex struct{ last, served uint64 }
+// leaderIndex pairs an entry of MirrorUpdate.Fleets with MirrorUpdate.Served.
+type leaderIndex struct{ lastChange, served uint64 }
 
-// Mirror applies an excerpt of the leader of a term, unless this replica has been elected since.
-func (p *Progress) Mirror(term uint64, e *Excerpt) {
-	fleets, indexes := p.Acks.applyExcerpt(term, e)
+// UpdateMirror applies an update from the leader of the given term. It ignores the update if this replica has been
+// elected in a later term.
+func (p *Progress) UpdateMirror(term uint64, e *MirrorUpdate) {
+	fleets, indexes := p.Acks.applyMirrorUpdate(term, e)
 	for fleet, index := range indexes {
-		if _, reported := fleets[fleet]; !reported && p.Pipeline.Due(fleet, math.MaxUint64) > index.last {
+		if _, reported := fleets[fleet]; !reported && p.Pipeline.Due(fleet, math.MaxUint64) > index.lastChange {
 			fleets[fleet] = false
 		}
 	}
@@ -183,12 +189,13 @@ func (p *Progress) Mirror(term uint64, e *Excerpt) {
 	}
 }
 
-// applyExcerpt returns the fleets whose proxies have changed, and whether their rejections have. It also returns the
-// leader's indexes, if the excerpt is Aligned.
-func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, indexes map[string]leaderIndex) {
+// applyMirrorUpdate applies e to the mirror. It returns the fleets whose proxies have changed, each mapped to whether
+// its rejections have changed. If e.Aligned is set, it also returns the leader's indexes.
+func (a *Acks) applyMirrorUpdate(term uint64, e *MirrorUpdate) (fleets map[string]bool,
+	indexes map[string]leaderIndex) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if term < max(a.term, a.addressed) || !e.Full && a.mirror.clusters == nil {
+	if term < max(a.term, a.newestReportTerm) || !e.Full && a.mirror.clusters == nil {
 		return nil, nil
 	}
 	now, fleets := a.now(), map[string]bool{}
@@ -199,8 +206,8 @@ func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, in
 		}
 	}
 	for _, r := range e.Proxies {
-		next := proxyReport{Report: r.Report, session: r.Session, silent: r.Silent, at: now.Add(-r.Age)}
-		fleets[r.Report.Fleet] = a.set(next) || fleets[r.Report.Fleet]
+		next := proxyReport{Report: r.Report, session: r.Session, sessionDown: r.Silent, lastSeen: now.Add(-r.Age)}
+		fleets[r.Report.Fleet] = a.setReport(next) || fleets[r.Report.Fleet]
 	}
 	for fleet, last := range e.Fleets {
 		a.mirror.fleets[fleet] = (leaderIndex{last, e.Served})
@@ -211,11 +218,12 @@ func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, in
 	if !e.Aligned {
 		return fleets, nil
 	}
-	a.mirror.served = e.Served
+	a.mirror.alignedIndex = e.Served
 	return fleets, maps.Clone(a.mirror.fleets)
 }
 
-// resetMirror drops the records of the clusters that were mirrored, and of those that are to be. The caller holds mu.
+// resetMirror drops the proxy records of both the previously mirrored clusters and the given clusters. The caller holds
+// mu.
 func (a *Acks) resetMirror(clusters []string) {
 	next := mirror{clusters: map[string]bool{}, fleets: map[string]leaderIndex{}}
 	for _, cluster := range clusters {
@@ -224,25 +232,25 @@ func (a *Acks) resetMirror(clusters []string) {
 	for fleet := range a.proxies {
 		if cluster := clusterOf(fleet); next.clusters[cluster] || a.mirror.clusters[cluster] {
 			delete(a.proxies, fleet)
-			delete(a.rejecting, fleet)
-			delete(a.last, fleet)
+			delete(a.rejectingFleets, fleet)
+			delete(a.slowest, fleet)
 		}
 	}
 	a.mirror = next
 }
 
-// due returns the index that a fleet must have ACKed for everything up to an index to be live.
-func (p *Progress) due(fleet string, index uint64) uint64 {
+// requiredIndex returns the index that a fleet must have ACKed for all changes up to index to be live.
+func (p *Progress) requiredIndex(fleet string, index uint64) uint64 {
 	index = p.Pipeline.Due(fleet, index)
 	p.Acks.mu.Lock()
 	defer p.Acks.mu.Unlock()
-	if leader, known := p.Acks.mirror.fleets[fleet]; known && index <= max(leader.served, p.Acks.mirror.served) {
-		return min(index, leader.last)
+	if leader, known := p.Acks.mirror.fleets[fleet]; known && index <= max(leader.served, p.Acks.mirror.alignedIndex) {
+		return min(index, leader.lastChange)
 	}
 	return index
 }
 
-// WatchMirror is Watch for the records that this replica mirrors, until ctx is done.
+// WatchMirror is like Watch, for the proxy records that this replica mirrors. It runs until ctx is done.
 func (p *Progress) WatchMirror(ctx context.Context) {
-	loop.Every(ctx, time.Second, func() { p.Acks.refresh(nil, p.listed) })
+	loop.Every(ctx, time.Second, func() { p.Acks.refresh(nil, p.listedProxies) })
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-func transmit(t *testing.T, e *Excerpt) (out *Excerpt) {
+func transmit(t *testing.T, e *MirrorUpdate) (out *MirrorUpdate) {
 	text, err := json.Marshal(e)
 	if err == nil {
 		err = json.Unmarshal(text, &out)
@@ -59,13 +59,13 @@ func TestAWriterJudgesProxiesAsTheLeaderDoes(t *testing.T) {
 			}
 			leader.Acks.refresh(func(session string) bool { return !dead[session] }, unlisted)
 			if e := s.Take(false); e != nil && woken {
-				writer.Mirror(1, transmit(t, e))
+				writer.UpdateMirror(1, transmit(t, e))
 			}
 			woken = false
 			writer.Acks.refresh(nil, unlisted)
 			judge := func(a *Acks) string {
 				return fmt.Sprintln(a.converged(fleet, uint64(step*9/10), record.Key{}, nil)) +
-					fmt.Sprintln(a.reached(fleet, nil)) + fmt.Sprintln(a.running(fleet, nil))
+					fmt.Sprintln(a.minAcked(fleet, nil)) + fmt.Sprintln(a.runningIndex(fleet, nil))
 			}
 			if got, want := judge(writer.Acks), judge(leader.Acks); got != want || len(writer.Acks.proxies) > 1 {
 				t.Fatalf("seed %d, step %d: the writer knows %d fleets, and finds\n%sinstead of\n%s", seed, step,
@@ -80,12 +80,12 @@ func TestAWriterJudgesProxiesAsTheLeaderDoes(t *testing.T) {
 func TestAWriterWaitsForNoIndexThatProxiesNeverGet(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	c.Put(replicatest.GatewayWith("8080"))
-	c.Swept()
+	c.FinishSweep()
 	p := &Progress{Store: c.DB, Pipeline: pipelineOf(t, c), Acks: newAcks()}
 	fleet := record.FleetName(replicatest.Cluster, "default", "gw")
 	own := p.Pipeline.Due(fleet, math.MaxUint64)
 	for served, live := range map[uint64]bool{own - 1: false, own: true} {
-		p.Mirror(1, &Excerpt{Full: true, Clusters: []string{replicatest.Cluster}, Served: served,
+		p.UpdateMirror(1, &MirrorUpdate{Full: true, Clusters: []string{replicatest.Cluster}, Served: served,
 			Fleets:  map[string]uint64{fleet: own - 1},
 			Proxies: []ProxyRecord{{Report: xds.Report{Fleet: fleet, Proxy: "p", Connected: true, Acked: own - 1}}}})
 		if got := p.Converged(fleet, own, record.Key{}); got.Live() != live {
@@ -97,44 +97,44 @@ func TestAWriterWaitsForNoIndexThatProxiesNeverGet(t *testing.T) {
 func TestABatchSaysNothingOfOtherFleets(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	c.Put(replicatest.GatewayWith("8080"))
-	c.Swept()
+	c.FinishSweep()
 	p := &Progress{Store: c.DB, Pipeline: pipelineOf(t, c), Acks: newAcks()}
 	fleet := record.FleetName(replicatest.Cluster, "default", "gw")
 	own := p.Pipeline.Due(fleet, math.MaxUint64)
-	p.Mirror(1, &Excerpt{Full: true, Clusters: []string{replicatest.Cluster}, Served: own - 1,
+	p.UpdateMirror(1, &MirrorUpdate{Full: true, Clusters: []string{replicatest.Cluster}, Served: own - 1,
 		Fleets: map[string]uint64{fleet: own - 1}})
-	p.Mirror(1, &Excerpt{Served: own})
-	if p.due(fleet, own) != own {
+	p.UpdateMirror(1, &MirrorUpdate{Served: own})
+	if p.requiredIndex(fleet, own) != own {
 		t.Error("an older ACK suffices, although the leader has not said so")
 	}
-	p.Mirror(1, &Excerpt{Served: own, Aligned: true})
-	if p.due(fleet, own) != own-1 {
+	p.UpdateMirror(1, &MirrorUpdate{Served: own, Aligned: true})
+	if p.requiredIndex(fleet, own) != own-1 {
 		t.Error("the writer waits for an index that the leader does not have")
 	}
 	s := p.Subscribe([]string{replicatest.Cluster}, func() {})
 	s.Take(false)
-	s.fleets[fleet] = own - 1
-	p.Mirror(1, &Excerpt{Fleets: map[string]uint64{"deleted": 1}})
+	s.sentIndexes[fleet] = own - 1
+	p.UpdateMirror(1, &MirrorUpdate{Fleets: map[string]uint64{"deleted": 1}})
 	if len(p.Acks.mirror.fleets) != 2 {
 		t.Fatalf("the writer has %v", p.Acks.mirror.fleets)
 	}
-	s.fleets["deleted"] = 1
-	p.Mirror(1, transmit(t, s.Take(true)))
-	if len(s.fleets) != 1 || len(p.Acks.mirror.fleets) != 1 {
-		t.Errorf("after a deletion the leader keeps %v, and the writer %v", s.fleets, p.Acks.mirror.fleets)
+	s.sentIndexes["deleted"] = 1
+	p.UpdateMirror(1, transmit(t, s.Take(true)))
+	if len(s.sentIndexes) != 1 || len(p.Acks.mirror.fleets) != 1 {
+		t.Errorf("after a deletion the leader keeps %v, and the writer %v", s.sentIndexes, p.Acks.mirror.fleets)
 	}
 }
 
 func TestALateExcerptDoesNotReachANewLeader(t *testing.T) {
 	p := &Progress{Acks: newAcks()}
 	p.Acks.receive(reportBatch{Session: "a@1", Term: 2, Reports: []xds.Report{{Fleet: "c/n/gw", Connected: true}}})
-	p.Mirror(1, &Excerpt{Full: true, Clusters: []string{"c"}})
+	p.UpdateMirror(1, &MirrorUpdate{Full: true, Clusters: []string{"c"}})
 	if len(p.Acks.All()) != 1 {
 		t.Error("the excerpt of its predecessor has replaced what replicas have reported")
 	}
 }
 
-func pipelineOf(t *testing.T, c *replicatest.Committed) *serving.Pipeline {
+func pipelineOf(t *testing.T, c *replicatest.Store) *serving.Pipeline {
 	p, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler),
 		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}}}, c.Records())
 	if err != nil {

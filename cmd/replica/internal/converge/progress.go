@@ -1,5 +1,6 @@
-// Package converge follows how the proxies of each fleet converge on what is committed. It collects their ACKs on the
-// leader, and decides which earlier version of a record they run if they reject the newest, or an operator does.
+// Package converge tracks whether the proxies of each fleet run the committed configuration. It collects their ACKs on
+// the leader. It also decides which earlier version of a record they run if they reject the newest version, or if an
+// operator rolls it back.
 package converge
 
 import (
@@ -17,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Progress compares what the proxies of fleets have ACKed with what is served. The leader knows all proxies, and a
-// writer those of its clusters.
+// Progress compares the indexes that proxies have ACKed with the served index. The leader knows all proxies, and a
+// writer knows the proxies of its clusters.
 type Progress struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -28,10 +29,10 @@ type Progress struct {
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
 func (p *Progress) Converged(fleet string, index uint64, part record.Key) status.Convergence {
 	state, _ := p.Store.Fleet(fleet)
-	return p.Acks.converged(fleet, p.due(fleet, index), part, countedProxies(state))
+	return p.Acks.converged(fleet, p.requiredIndex(fleet, index), part, countedProxies(state))
 }
 
-// countedProxies returns the proxies of a fleet whose ACKs its status depends on, or nil for all that are not gone.
+// countedProxies returns the proxies whose ACKs determine a fleet's status. Nil means all proxies that are not gone.
 func countedProxies(state store.Fleet) []string {
 	if state.Provisioned && state.Proxies == nil {
 		return []string{}
@@ -39,20 +40,21 @@ func countedProxies(state store.Fleet) []string {
 	return state.Proxies
 }
 
-// AckedIndex returns the index that all proxies of a fleet have ACKed. If they have ACKed the fleet's last change, that
-// is math.MaxUint64, since there is nothing left to ACK.
+// AckedIndex returns the index that all proxies of a fleet have ACKed, and whether any of them rejects a resource. If
+// they have ACKed the fleet's last change, the index is math.MaxUint64, because nothing is left to ACK.
 func (p *Progress) AckedIndex(fleet string) (uint64, bool) {
 	state, _ := p.Store.Fleet(fleet)
-	index, rejects := p.Acks.reached(fleet, countedProxies(state))
-	if index >= p.due(fleet, math.MaxUint64) && index > 0 {
+	index, rejects := p.Acks.minAcked(fleet, countedProxies(state))
+	if index >= p.requiredIndex(fleet, math.MaxUint64) && index > 0 {
 		index = math.MaxUint64
 	}
 	return index, rejects
 }
 
-// Unconverged returns the fleets of a member cluster ("" = all) whose last change a proxy has not acknowledged.
-// unheard means that it is too early to tell for all of them.
-func (p *Progress) Unconverged(cluster string) (fleets []string, unheard bool) {
+// Unconverged returns the fleets whose last change at least one proxy has not acknowledged. It checks one member
+// cluster, or all if cluster is "". tooEarly means that the replicas have just started, and know no proxies of any of
+// the fleets yet.
+func (p *Progress) Unconverged(cluster string) (fleets []string, tooEarly bool) {
 	heard := false
 	for _, k := range p.Pipeline.Gateways() {
 		if cluster != "" && k.Cluster != cluster {
@@ -60,23 +62,23 @@ func (p *Progress) Unconverged(cluster string) (fleets []string, unheard bool) {
 		}
 		fleet := record.FleetName(k.Cluster, k.Namespace, k.Name)
 		c := p.Converged(fleet, math.MaxUint64, k)
-		heard, unheard = heard || !c.Early, true
+		heard, tooEarly = heard || !c.Early, true
 		if c.Acked < c.Counted {
 			fleets = append(fleets, fleet)
 		}
 	}
-	return fleets, unheard && !heard
+	return fleets, tooEarly && !heard
 }
 
 // Watch checks every second which proxies are connected to the live sessions. It runs on the leader.
 func (p *Progress) Watch(ctx context.Context, leader *shard.Leader) {
 	loop.Every(ctx, time.Second, func() {
 		live := leader.Live()
-		p.Acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, p.listed)
+		p.Acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, p.listedProxies)
 	})
 }
 
-func (p *Progress) listed(fleet string) []string {
+func (p *Progress) listedProxies(fleet string) []string {
 	state, _ := p.Store.Fleet(fleet)
 	return state.Proxies
 }
@@ -84,11 +86,11 @@ func (p *Progress) listed(fleet string) []string {
 // HasReports reports whether every live replica has reported its proxies to this leader.
 func (p *Progress) HasReports(leader *shard.Leader) bool {
 	names := slices.Collect(maps.Keys(leader.Live()))
-	return len(names) > 0 && p.Acks.complete(names)
+	return len(names) > 0 && p.Acks.hasFullReports(names)
 }
 
-// AwaitReports waits until every live replica has reported its proxies, but not for one that has fallen silent. It
-// returns false if ctx ends first.
+// AwaitReports waits until every live replica has reported its proxies. It gives up after twice shard.Silence, so that
+// an unresponsive replica cannot block it. It returns false if ctx ends first.
 func (p *Progress) AwaitReports(ctx context.Context, leader *shard.Leader) bool {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

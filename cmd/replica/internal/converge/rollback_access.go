@@ -13,28 +13,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// No rollback loses protection unnoticed, and neither does its undoing: both compare what is served before and after.
+// Neither a rollback nor its undo may remove a route's protection unnoticed. Both compare the configuration that is
+// served before and after the change.
 
-const applyInstead = ". What is served has not changed; apply the version that you want"
+const applyInsteadHint = ". What is served has not changed; apply the version that you want"
 
-// servable returns an error if assembly would not serve an earlier content of a route, because it has other
-// AccessPolicies than the newest one. access identifies those that the content would have today.
-func (v *Versions) servable(newest *store.Content, access string) error {
+// checkServable returns an error if package assemble would refuse to serve an earlier content of a route, because its
+// AccessPolicies differ from the newest content's. access identifies the AccessPolicies that the earlier content would
+// have now.
+func (v *Versions) checkServable(newest *store.Content, access string) error {
 	switch want := record.AccessIn(payloadOf(newest)); {
 	case access != "" && (access == record.ReasonNotEnforced || v.Store.Level() < format.Policies):
-		return refused("that version cannot be served with the route's AccessPolicy" + applyInstead)
+		return refusef("that version cannot be served with the route's AccessPolicy" + applyInsteadHint)
 	case want != "" && want != access:
-		return refused("with that version, other requests would pass the route's AccessPolicies" + applyInstead)
+		return refusef("with that version, other requests would pass the route's AccessPolicies" + applyInsteadHint)
 	}
 	return nil
 }
 
-// lostProtection returns the checks that requests would no longer have to pass if an earlier content of a route were
-// served, or the newest one if earlier is nil. Unless force is set, it returns an error if there are any. Even force
-// does not let an earlier content serve without any AccessPolicy what the route serves with one.
-func (v *Versions) lostProtection(ctx context.Context, key record.Key, now routeVersions, earlier *store.Content,
+// checkProtection returns the access checks that requests would lose if an earlier content of a route were served. If
+// earlier is nil, it examines the newest content instead. It returns an error if any check would be lost, unless force
+// is set. Even with force, it refuses an earlier content that would leave currently protected requests without any
+// AccessPolicy.
+func (v *Versions) checkProtection(ctx context.Context, key record.Key, now routeVersions, earlier *store.Content,
 	force bool) ([]string, error) {
-	losses, err := v.lossesOf(ctx, key, now, earlier)
+	losses, err := v.protectionLosses(ctx, key, now, earlier)
 	if err != nil {
 		return nil, fmt.Errorf("comparing the protection of both versions: %w", err)
 	}
@@ -43,8 +46,8 @@ func (v *Versions) lostProtection(ctx context.Context, key record.Key, now route
 	for _, l := range losses {
 		text := fmt.Sprintf("%s would pass to %s without %s", l.Request, l.Route, l.Lost)
 		if l.Unguarded && earlier != nil {
-			return nil, refused("no AccessPolicy would protect that version, and --force does not change that: %s"+
-				applyInstead+", or create the policy first", text)
+			return nil, refusef("no AccessPolicy would protect that version, and --force does not change that: %s"+
+				applyInsteadHint+", or create the policy first", text)
 		}
 		if !slices.Contains(out, text) {
 			out = append(out, text)
@@ -54,16 +57,17 @@ func (v *Versions) lostProtection(ctx context.Context, key record.Key, now route
 		out = append(out[:most], fmt.Sprintf("and %d more", len(out)-most))
 	}
 	if len(out) > 0 && !force {
-		return nil, refused("protection would be lost: %s. What is served has not changed; --force serves that "+
+		return nil, refusef("protection would be lost: %s. What is served has not changed; --force serves that "+
 			"version nevertheless", strings.Join(out, "; "))
 	}
 	return out, nil
 }
 
-// lossesOf compares a version of a route with what is served, and with the forms that tell its protection.
-func (v *Versions) lossesOf(ctx context.Context, key record.Key, now routeVersions,
+// protectionLosses returns the access checks that a version of a route lacks, compared with the served configuration
+// and with each result of protectionBaselines.
+func (v *Versions) protectionLosses(ctx context.Context, key record.Key, now routeVersions,
 	earlier *store.Content) ([]planner.Loss, error) {
-	forms, err := protectedForms(v.Store, key, now)
+	forms, err := protectionBaselines(v.Store, key, now)
 	if err != nil {
 		return nil, err
 	}
@@ -85,17 +89,20 @@ func (v *Versions) lossesOf(ctx context.Context, key record.Key, now routeVersio
 		var more []planner.Loss
 		more, err = losses(records.Serving(key, &forms[i]))
 		for _, l := range more {
-			l.Unguarded = l.Unguarded && i == 0 // a policy that went before the route may have gone on purpose
+			// A policy that was deleted before the route may have been deleted on purpose.
+			l.Unguarded = l.Unguarded && i == 0
 			all = append(all, l)
 		}
 	}
 	return all, err
 }
 
-// protectedForms returns the contents that tell how a route is protected. The first is the one that is served, or that
-// was served until the route's deletion. A filter that fails hides its check, so the form that worked best follows. So
-// do the forms of a deleted route with further AccessPolicies, since these may have been deleted just before it.
-func protectedForms(db *store.Store, key record.Key, now routeVersions) (forms []store.Content, err error) {
+// protectionBaselines returns the contents that show how a route is protected, in this order:
+//   - The content that is served, or that was served until the route was deleted.
+//   - For a deleted route, each content of that version with additional AccessPolicies, because these policies may have
+//     been deleted just before the route.
+//   - The content of that version with the fewest problems, because an invalid filter hides its own check.
+func protectionBaselines(db *store.Store, key record.Key, now routeVersions) (forms []store.Content, err error) {
 	add := func(c *store.Content) {
 		if c != nil && !slices.ContainsFunc(forms, func(f store.Content) bool { return f.Hash == c.Hash }) {
 			forms = append(forms, *c)
@@ -103,13 +110,13 @@ func protectedForms(db *store.Store, key record.Key, now routeVersions) (forms [
 	}
 	add(now.served())
 	then, seen := now, map[string]bool{}
-	err = historyOf(db, key, func(p store.Past, own bool, _ *store.Content) bool {
+	err = walkHistory(db, key, func(p store.Past, own bool, _ *store.Content) bool {
 		if own && len(forms) == 0 {
-			then = then.before(p)
+			then = then.beforeEntry(p)
 			add(then.served())
 		}
 		if own && now.served() == nil && p.Was != nil && len(forms) > 0 &&
-			objectVersion(p.Was) == objectVersion(&forms[0]) && addsGuard(seen, p.Was) {
+			objectVersion(p.Was) == objectVersion(&forms[0]) && addPolicyNames(seen, p.Was) {
 			add(p.Was)
 		}
 		return now.served() == nil
@@ -117,15 +124,15 @@ func protectedForms(db *store.Store, key record.Key, now routeVersions) (forms [
 	if err != nil || len(forms) == 0 {
 		return nil, err
 	}
-	best, err := workingForm(db, key, &forms[0])
+	best, err := healthiestContent(db, key, &forms[0])
 	add(best)
 	return forms, err
 }
 
-// addsGuard adds the names of a content's AccessPolicies to a set, and reports whether one of them is new.
-func addsGuard(seen map[string]bool, c *store.Content) (added bool) {
+// addPolicyNames adds the names of a content's AccessPolicies to seen, and reports whether any name was new.
+func addPolicyNames(seen map[string]bool, c *store.Content) (added bool) {
 	var route struct{ Policies []record.Attached }
-	_ = record.Unmarshal(c.Payload, &route) // nothing is served of a content that cannot be read
+	_ = record.Unmarshal(c.Payload, &route) // Ignore the error: content that cannot be read is not served.
 	for _, a := range route.Policies {
 		if a.Enforces() && !seen[a.Policy.Name] {
 			seen[a.Policy.Name], added = true, true

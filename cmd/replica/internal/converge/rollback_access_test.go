@@ -217,7 +217,7 @@ func (h *history) triesRollback() {
 			}
 		}
 		h.untilDeletion = nil
-	case !errors.As(err, new(Refusal)):
+	case !errors.As(err, new(RefusedError)):
 		h.Fatal(err)
 	case strings.Contains(err.Error(), "would pass to"):
 		h.refused++

@@ -9,9 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// endRollbacks ends the rollbacks whose time is over, or whose routes have changed. It also ends preparations that a
-// replica has left behind. before and after are the preparations in progress, with the times at which they were first
-// seen.
+// endRollbacks ends the rollbacks that have expired, or whose routes have changed. It also drops prepared rollbacks
+// that a replica has abandoned. before and after map each preparation in progress to the time when it was first seen.
 func (v *Versions) endRollbacks(ctx context.Context, before map[store.Key]time.Time) (after map[store.Key]time.Time) {
 	const longest = 2 * rollbackTimeout
 	now := time.Now()
@@ -24,7 +23,7 @@ func (v *Versions) endRollbacks(ctx context.Context, before map[store.Key]time.T
 		if rec.Prepared != nil {
 			after[k] = cmp.Or(before[k], now)
 			if now.Sub(after[k]) > longest {
-				v.forgetPrepared(ctx, k)
+				v.dropPreparation(ctx, k)
 			}
 		}
 		switch {
@@ -38,14 +37,15 @@ func (v *Versions) endRollbacks(ctx context.Context, before map[store.Key]time.T
 	return after
 }
 
-// endRollback ends the rollback that a record has, unless another one has replaced it.
+// endRollback ends a record's rollback, unless a newer rollback has replaced it.
 func (v *Versions) endRollback(ctx context.Context, rec *store.Record, by, why string) (store.Result, error) {
 	return v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: rec.Key, At: rec.Rollback.At,
 		Time: time.Now().Unix(), By: by, Why: why}})
 }
 
-// rejectedRollback ends a rollback to a version that proxies reject, and reports whether a pin is about one.
-func (v *Versions) rejectedRollback(ctx context.Context, pin store.Pin) bool {
+// endRejectedRollback ends a rollback if pin shows that proxies reject the rollback's version. It reports whether pin
+// was about a rollback.
+func (v *Versions) endRejectedRollback(ctx context.Context, pin store.Pin) bool {
 	rec, err := v.Store.Get(pin.Key)
 	if err != nil || rec == nil || rec.Rollback == nil || !strings.HasPrefix(pin.Hash, rec.Rollback.Content.Hash) {
 		return false
@@ -56,8 +56,8 @@ func (v *Versions) rejectedRollback(ctx context.Context, pin store.Pin) bool {
 	return true
 }
 
-// forgetPrepared ends the preparation of a rollback.
-func (v *Versions) forgetPrepared(ctx context.Context, k store.Key) {
+// dropPreparation discards a record's prepared rollback.
+func (v *Versions) dropPreparation(ctx context.Context, k store.Key) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, _ = v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: k, Prepare: true}})

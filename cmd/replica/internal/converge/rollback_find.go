@@ -12,7 +12,7 @@ import (
 
 // routeVersions is the state of a route at one index.
 type routeVersions struct {
-	newest   *store.Content // nil = it does not exist
+	newest   *store.Content // nil if the route does not exist
 	rollback *store.Rollback
 }
 
@@ -27,12 +27,13 @@ func routeVersionsOf(rec *store.Record) (v routeVersions) {
 	return v
 }
 
-// rolledBack reports whether a rollback is in force. One that is about another version of the route has no effect.
+// rolledBack reports whether a rollback is in effect. A rollback that replaces another version of the route has no
+// effect.
 func (v routeVersions) rolledBack() bool {
 	return v.rollback != nil && v.rollback.Replaces == objectVersion(v.newest)
 }
 
-// served returns the content that proxies are to run, nil = none.
+// served returns the content that proxies should run, or nil if there is none.
 func (v routeVersions) served() *store.Content {
 	if v.rolledBack() {
 		return &v.rollback.Content
@@ -40,11 +41,11 @@ func (v routeVersions) served() *store.Content {
 	return v.newest
 }
 
-// Served returns the content of a record that proxies are to run, nil = none. rec may be nil.
-func Served(rec *store.Record) *store.Content { return routeVersionsOf(rec).served() }
+// ServedContent returns the content of a record that proxies should run, or nil if there is none. rec may be nil.
+func ServedContent(rec *store.Record) *store.Content { return routeVersionsOf(rec).served() }
 
-// before returns the state before an entry of the history.
-func (v routeVersions) before(p store.Past) routeVersions {
+// beforeEntry returns the route's state just before the history entry p.
+func (v routeVersions) beforeEntry(p store.Past) routeVersions {
 	if p.Note != "" || p.Deleted {
 		v.rollback = p.Rollback
 	}
@@ -54,13 +55,14 @@ func (v routeVersions) before(p store.Past) routeVersions {
 	return v
 }
 
-// objectVersion returns the version of the object that a route was compiled from. A deleted route, and the content
-// that stands in for one, have the version of the zero object.
+// objectVersion returns the version of the object that a route was compiled from. A deleted route and its placeholder
+// content both have the version of the zero object.
 func objectVersion(c *store.Content) string { return record.ObjectIn(payloadOf(c)).Version() }
 
-// historyOf calls f for the entries of a route and for all others, newest first, until f returns false. It ends where
-// the route's cluster was removed: before that, another cluster had its name.
-func historyOf(db *store.Store, key record.Key, f func(p store.Past, own bool, became *store.Content) bool) error {
+// walkHistory calls f for each history entry, newest first, until f returns false. own is true for the entries of the
+// given route. The walk stops at the removal of the route's cluster, because older entries belong to another cluster of
+// the same name.
+func walkHistory(db *store.Store, key record.Key, f func(p store.Past, own bool, became *store.Content) bool) error {
 	err := db.History(func(p store.Past, became *store.Content) bool {
 		return p.Key != (record.Key{Cluster: key.Cluster}) && f(p, p.Key == key, became)
 	})
@@ -70,8 +72,8 @@ func historyOf(db *store.Store, key record.Key, f func(p store.Past, own bool, b
 	return nil
 }
 
-// earlierVersion returns the content of a route that was served as of an index, and describes it. With index 0, it is
-// the one that was served before the newest change of the route itself.
+// earlierVersion returns the content of a route that was served as of an index, and a description of it. If index is 0,
+// it returns the content that was served before the newest change to the route itself.
 func earlierVersion(db *store.Store, key record.Key, now routeVersions, index uint64) (*store.Content, string, error) {
 	which, reached := fmt.Sprintf("the version as of index %d", index), index == 0
 	if index == 0 {
@@ -82,13 +84,13 @@ func earlierVersion(db *store.Store, key record.Key, now routeVersions, index ui
 		which, index = fmt.Sprintf("the version before index %d", change), change-1
 	}
 	then, changed := now, false
-	err := historyOf(db, key, func(p store.Past, own bool, _ *store.Content) bool {
+	err := walkHistory(db, key, func(p store.Past, own bool, _ *store.Content) bool {
 		if p.Index <= index {
 			reached = true
 			return false
 		}
 		if own {
-			then, changed = then.before(p), true
+			then, changed = then.beforeEntry(p), true
 		}
 		return true
 	})
@@ -100,7 +102,7 @@ func earlierVersion(db *store.Store, key record.Key, now routeVersions, index ui
 	case !reached:
 		return nil, "", fmt.Errorf("the history does not reach back to index %d: see fleetgate history", index)
 	}
-	best, err := workingForm(db, key, then.served())
+	best, err := healthiestContent(db, key, then.served())
 	return best, which, err
 }
 
@@ -108,7 +110,7 @@ func earlierVersion(db *store.Store, key record.Key, now routeVersions, index ui
 // creating it again counts as one edit.
 func newestChange(db *store.Store, key record.Key, now routeVersions) (index uint64, err error) {
 	var created *store.Content
-	err = historyOf(db, key, func(p store.Past, own bool, became *store.Content) bool {
+	err = walkHistory(db, key, func(p store.Past, own bool, became *store.Content) bool {
 		switch {
 		case !own || p.Note != "":
 		case p.Was == nil:
@@ -129,8 +131,8 @@ func newestChange(db *store.Store, key record.Key, now routeVersions) (index uin
 	return 0, errors.New("the history has no earlier version of it")
 }
 
-// isEdit reports whether two contents come from different versions of a route, and not from a change of another object,
-// such as a Service.
+// isEdit reports whether two contents differ because the route itself was edited, rather than another object such as a
+// Service.
 func isEdit(before, after *store.Content) bool {
 	if spec := specOf(before); len(spec) > 0 && bytes.Equal(spec, specOf(after)) {
 		return false
@@ -149,23 +151,24 @@ func payloadOf(c *store.Content) []byte {
 	return c.Payload
 }
 
-// specOf returns the spec that a route was compiled from, nil = it was not kept.
+// specOf returns the spec that a route was compiled from, or nil if the spec was not kept.
 func specOf(c *store.Content) []byte {
 	var route struct{ Spec []byte }
 	_ = record.Unmarshal(payloadOf(c), &route)
 	return route.Spec
 }
 
-// workingForm returns, of the forms that one version of a route has had, the newest with the fewest problems. That
-// matters where the version cannot be compiled again: its spec was not kept, or its cluster is not being read.
-func workingForm(db *store.Store, key record.Key, form *store.Content) (*store.Content, error) {
+// healthiestContent searches all contents that were compiled from the same route version as form, and returns the
+// newest content with the fewest problems. This matters if the version cannot be recompiled, because its spec was not
+// kept or its cluster is not being read.
+func healthiestContent(db *store.Store, key record.Key, form *store.Content) (*store.Content, error) {
 	problems := func(c *store.Content) int {
 		var route struct{ Problems []record.Problem }
 		_ = record.Unmarshal(c.Payload, &route)
 		return len(record.WithoutNotices(route.Problems))
 	}
 	version, fewest := objectVersion(form), problems(form)
-	err := historyOf(db, key, func(p store.Past, own bool, _ *store.Content) bool {
+	err := walkHistory(db, key, func(p store.Past, own bool, _ *store.Content) bool {
 		if own && p.Was != nil && objectVersion(p.Was) == version && problems(p.Was) < fewest {
 			form, fewest = p.Was, problems(p.Was)
 		}

@@ -16,47 +16,49 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// prepare returns the rollback to an earlier content of a route, with its references resolved now and its backends
-// compiled. Unless force is set, it refuses one that has a problem which the served version does not have. access
-// identifies the AccessPolicies that the content has today.
-func (v *Versions) prepare(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
+// prepareRollback returns a rollback to an earlier content of a route. It resolves the content's references against the
+// current objects, and waits for its backends to be compiled. Unless force is set, it refuses a content that has a
+// problem which the served version does not have. access identifies the AccessPolicies that apply to the content now.
+func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
 	access string, force bool) (back store.Rollback, err error) {
 	content, known := v.Shards.Resolve(key, earlier)
 	if !known {
-		if err := grantedStill(key.Namespace, &content, now.served()); err != nil {
-			return back, Refusal{err}
+		if err := checkCrossNamespaceRefs(key.Namespace, &content, now.served()); err != nil {
+			return back, RefusedError{err}
 		}
 	}
 	back = store.Rollback{Content: content, Replaces: objectVersion(now.newest)}
 	c := store.RollbackCommand{Key: key, Rollback: &back, Prepare: true}
 	if now.newest == nil {
-		if c.Absent, err = v.standIn(key); err != nil {
+		if c.Absent, err = v.placeholderPayload(key); err != nil {
 			return back, err
 		}
 	}
 	if err = v.compileBackends(ctx, c, known); err == nil && !force {
-		err = v.noWorse(key, &content, now.served())
+		err = v.checkNoNewProblems(key, &content, now.served())
 	}
 	if err != nil {
-		v.forgetPrepared(context.WithoutCancel(ctx), key)
+		v.dropPreparation(context.WithoutCancel(ctx), key)
 	}
-	if access != "" && record.AccessIn(content.Payload) != access { // only the owner of the shard reads its Secrets
+	// Only the shard's owner reads the policies' Secrets, so fail closed until it has compiled the route.
+	if access != "" && record.AccessIn(content.Payload) != access {
 		back.Content = translate.Closed(key, content)
 	}
 	return back, err
 }
 
-// standIn returns the payload that stands in for a deleted route.
-func (v *Versions) standIn(key record.Key) ([]byte, error) {
+// placeholderPayload returns the payload that represents a deleted route.
+func (v *Versions) placeholderPayload(key record.Key) ([]byte, error) {
 	if v.Store.Level() < format.Resolving {
-		return nil, refused("a deleted route can be rolled back only after fleetgate upgrade finish: create it again")
+		return nil, refusef("a deleted route can be rolled back only after fleetgate upgrade finish: create it again")
 	}
 	kind, namespace, name := translate.ObjectOf(key)
 	return record.Marshal(record.Route{Object: record.Object{Kind: kind, Namespace: namespace, Name: name}})
 }
 
-// compileBackends waits until the records are compiled that a prepared rollback refers to. Those of Services that no
-// route used in the meantime are missing at first. read means that the cluster is being read, so they will come.
+// compileBackends waits until the records that a prepared rollback refers to are compiled. The records of Services that
+// no route currently uses are missing at first. read means that the cluster is being read, so the missing records will
+// appear.
 func (v *Versions) compileBackends(ctx context.Context, c store.RollbackCommand, read bool) error {
 	longest := 3 * time.Second
 	if read {
@@ -71,9 +73,9 @@ func (v *Versions) compileBackends(ctx context.Context, c store.RollbackCommand,
 		case err != nil || res.Code == "":
 			return err
 		case res.Code != store.CodeMissing:
-			return Refusal{errChanged}
+			return RefusedError{errChanged}
 		case time.Since(began) > longest:
-			return refused("that version needs the %s, which has not been compiled: its cluster cannot be read, or its "+
+			return refusef("that version needs the %s, which has not been compiled: its cluster cannot be read, or its "+
 				"Service has no EndpointSlice. What is served has not changed", res.Message)
 		}
 		select {
@@ -84,18 +86,19 @@ func (v *Versions) compileBackends(ctx context.Context, c store.RollbackCommand,
 	}
 }
 
-// noWorse returns an error if an earlier content of a route has problems that the served one does not have.
-func (v *Versions) noWorse(key record.Key, earlier, served *store.Content) error {
+// checkNoNewProblems returns an error if an earlier content of a route has problems that the served content does not
+// have.
+func (v *Versions) checkNoNewProblems(key record.Key, earlier, served *store.Content) error {
 	has := v.problemsOf(key, served)
 	more := slices.DeleteFunc(v.problemsOf(key, earlier), func(p string) bool { return slices.Contains(has, p) })
 	if len(more) == 0 {
 		return nil
 	}
-	return refused("requests would fail with that version: %s. What is served has not changed; --force serves it "+
+	return refusef("requests would fail with that version: %s. What is served has not changed; --force serves it "+
 		"nevertheless", strings.Join(more, "; "))
 }
 
-// problemsOf returns why requests would fail if a content of a route were served now.
+// problemsOf returns the reasons why requests would fail if the given content of a route were served now.
 func (v *Versions) problemsOf(key record.Key, c *store.Content) []string {
 	if c == nil {
 		return nil
@@ -109,7 +112,7 @@ func (v *Versions) problemsOf(key record.Key, c *store.Content) []string {
 	return slices.Compact(out)
 }
 
-// hasNoEndpoints reports whether a record lists endpoints, and the list is empty.
+// hasNoEndpoints reports whether k is an endpoints record with an empty list of endpoints.
 func (v *Versions) hasNoEndpoints(k record.Key) bool {
 	var e record.Endpoints
 	var all endpointv3.ClusterLoadAssignment
@@ -122,9 +125,9 @@ func (v *Versions) hasNoEndpoints(k record.Key) bool {
 	})
 }
 
-// grantedStill stands in for the ReferenceGrants of a cluster that is not being read. It returns an error if an earlier
-// version uses an object of another namespace that the served version does not use.
-func grantedStill(namespace string, earlier, served *store.Content) error {
+// checkCrossNamespaceRefs replaces the ReferenceGrant check for a cluster that is not being read. It returns an error
+// if the earlier version uses an object in another namespace that the served version does not use.
+func checkCrossNamespaceRefs(namespace string, earlier, served *store.Content) error {
 	for _, ref := range earlier.Refs {
 		if ref.Namespace != namespace && (served == nil || !slices.Contains(served.Refs, ref)) {
 			return fmt.Errorf("that version uses the %s, and the cluster has not been read, so it is unknown whether a "+

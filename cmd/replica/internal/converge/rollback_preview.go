@@ -9,24 +9,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns what RollBack would answer, and changes nothing that is served. The backends of the earlier version
-// are compiled and dropped again, because only they tell whether requests would fail.
+// Preview returns the response that RollBack would give, without changing the served configuration. It compiles the
+// earlier version's backends and then drops them, because only the backends show whether requests would fail.
 func (v *Versions) Preview(ctx context.Context, q api.RollbackRequest, committed uint64) (api.RollbackAnswer, error) {
 	dry := *v
 	dry.dryRun = true
 	return dry.RollBack(ctx, q, committed)
 }
 
-// previewed completes the answer to a dry run, after which a route would have the given content, nil = none.
-func (v *Versions) previewed(ctx context.Context, key record.Key, next *store.Content,
+// completePreview adds the differences and problems to the response of a dry run. next is the content that the route
+// would have afterwards, or nil if it would have none.
+func (v *Versions) completePreview(ctx context.Context, key record.Key, next *store.Content,
 	answer api.RollbackAnswer) (api.RollbackAnswer, error) {
 	rec, err := v.Store.Get(key)
-	if served := Served(rec); err == nil && served != nil && next != nil {
+	if served := ServedContent(rec); err == nil && served != nil && next != nil {
 		answer.Differences, err = changes.Between(record.KindRoute, served.Payload, next.Payload)
 	}
 	answer.Problems = v.problemsOf(key, next)
 	if rec != nil && rec.Prepared != nil {
-		v.forgetPrepared(context.WithoutCancel(ctx), key)
+		v.dropPreparation(context.WithoutCancel(ctx), key)
 	}
 	return answer, err
 }

@@ -97,7 +97,7 @@ func TestRollbackRevivesNoGrant(t *testing.T) {
 		{[]record.Key{own, others}, []record.Key{others}, true},
 		{[]record.Key{own, others}, []record.Key{own}, false},
 	} {
-		err := grantedStill("shop", &store.Content{Refs: c.earlier}, &store.Content{Refs: c.newest})
+		err := checkCrossNamespaceRefs("shop", &store.Content{Refs: c.earlier}, &store.Content{Refs: c.newest})
 		if (err == nil) != c.ok {
 			t.Errorf("from %v to %v: %v", c.newest, c.earlier, err)
 		}
@@ -122,8 +122,8 @@ func TestAmendingKeepsTheTermsOfReleases(t *testing.T) {
 		served + "in place of the deleted route until the route changes (INC-311)": {nil, 0, "INC-311"},
 	} {
 		back := &store.Rollback{Reason: sentence, Until: c.until, Replaces: objectVersion(c.newest)}
-		got := termsOf(routeVersions{c.newest, back}, api.RollbackRequest{}, "")
-		if got.which != "the version before index 53" || got.reason != c.note || got.String() != sentence {
+		got := detailsOf(routeVersions{c.newest, back}, api.RollbackRequest{}, "")
+		if got.version != "the version before index 53" || got.reason != c.note || got.String() != sentence {
 			t.Errorf("%q became %#v, which reads %q", sentence, got, got)
 		}
 	}

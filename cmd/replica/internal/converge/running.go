@@ -6,43 +6,44 @@ import (
 	"math"
 )
 
-// Running returns the index up to which all proxies of a fleet run everything, and whether any is connected. Unlike
-// Converged, it trusts no earlier ACK: the index is 0 if a proxy is not connected now, or rejects something.
-func (p *Progress) Running(fleet string) (index uint64, heard bool) {
+// RunningIndex returns the index up to which all proxies of a fleet run every change, and whether any proxy is
+// connected. Unlike Converged, it does not trust past ACKs: the index is 0 if any proxy is disconnected or rejects a
+// resource.
+func (p *Progress) RunningIndex(fleet string) (index uint64, anyConnected bool) {
 	state, _ := p.Store.Fleet(fleet)
-	index, heard = p.Acks.running(fleet, countedProxies(state))
+	index, anyConnected = p.Acks.runningIndex(fleet, countedProxies(state))
 	if index > 0 {
-		index = p.Pipeline.Reaches(fleet, index)
+		index = p.Pipeline.EffectiveIndex(fleet, index)
 	}
-	return index, heard
+	return index, anyConnected
 }
 
-func (a *Acks) running(fleet string, listed []string) (index uint64, heard bool) {
+func (a *Acks) runningIndex(fleet string, listed []string) (index uint64, anyConnected bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	index = math.MaxUint64
-	for _, r := range a.counted(a.proxies[fleet], listed) {
-		index, heard = min(index, r.Acked), heard || r.connected()
+	for _, r := range a.countedReports(a.proxies[fleet], listed) {
+		index, anyConnected = min(index, r.Acked), anyConnected || r.connected()
 		if !r.connected() || len(r.Rejected) > 0 {
 			index = 0
 		}
 	}
-	if !heard {
+	if !anyConnected {
 		return 0, false
 	}
 	return index, true
 }
 
-// Lagging returns how many proxies of a fleet are connected now, and have not ACKed everything up to an index.
+// Lagging returns how many connected proxies of a fleet have not ACKed all changes up to an index.
 func (p *Progress) Lagging(fleet string, index uint64) int {
 	state, _ := p.Store.Fleet(fleet)
-	return p.Acks.lagging(fleet, p.Pipeline.Due(fleet, index), countedProxies(state))
+	return p.Acks.countLagging(fleet, p.Pipeline.Due(fleet, index), countedProxies(state))
 }
 
-func (a *Acks) lagging(fleet string, index uint64, listed []string) (n int) {
+func (a *Acks) countLagging(fleet string, index uint64, listed []string) (n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, r := range a.counted(a.proxies[fleet], listed) {
+	for _, r := range a.countedReports(a.proxies[fleet], listed) {
 		if r.connected() && r.Acked < index {
 			n++
 		}

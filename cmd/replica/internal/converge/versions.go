@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Versions decides which version of a record proxies are to run, if not the newest: the last good one of a record that
-// they reject (a pin), or an earlier one that an operator has asked for (a rollback). Only members of the group have
-// it.
+// Versions decides when proxies run an older version of a record. A pin keeps the last good version of a record that
+// proxies reject. A rollback serves an earlier version at an operator's request. Only members of the group have a
+// Versions.
 type Versions struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -30,35 +30,35 @@ type Versions struct {
 	dryRun bool // see Preview
 }
 
-// Resolver compiles earlier contents of routes among today's objects, as shard.Manager does.
+// Resolver compiles earlier contents of routes against the current objects. shard.Manager implements it.
 type Resolver interface {
 	Resolve(route store.Key, earlier store.Content) (_ store.Content, known bool)
 	Protection(route store.Key, earlier store.Content) string
 	Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content
 }
 
-// Maintain pins records that proxies reject, and removes pins of content that has changed. If proxies also reject a
-// reduced form of a record, that form is pinned next. It also ends rollbacks, and runs on the leader.
+// Maintain pins records that proxies reject, and removes the pins of content that has changed. If proxies also reject
+// the fallback form of a pinned record, that form is pinned next. Maintain also ends rollbacks. It runs on the leader.
 func (v *Versions) Maintain(ctx context.Context) {
 	var prepared map[store.Key]time.Time // see endRollbacks
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-v.Acks.rejected:
-		case <-loop.After(time.Second): // for pins that could not be proposed, or are stale
+		case <-v.Acks.rejectionSignal:
+		case <-loop.After(time.Second): // Retry failed proposals, and check for stale pins.
 		}
 		v.removeStalePins(ctx)
 		contain.Do(v.Log, "ending rollbacks", func() { prepared = v.endRollbacks(ctx, prepared) })
-		for _, pin := range v.Acks.rejections() {
-			contain.Do(v.Log, "pinning "+pin.Key.String(), func() { v.answerRejection(ctx, pin) })
+		for _, pin := range v.Acks.pinsForRejections() {
+			contain.Do(v.Log, "pinning "+pin.Key.String(), func() { v.handleRejection(ctx, pin) })
 		}
 	}
 }
 
-// answerRejection ends the rollback that proxies have rejected, or pins the record.
-func (v *Versions) answerRejection(ctx context.Context, pin store.Pin) {
-	if !v.rejectedRollback(ctx, pin) && v.pinnable(pin) {
+// handleRejection ends the rollback that proxies have rejected, or else pins the rejected record.
+func (v *Versions) handleRejection(ctx context.Context, pin store.Pin) {
+	if !v.endRejectedRollback(ctx, pin) && v.canPin(pin) {
 		v.Log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",
 			pin.Hash, "reason", pin.Reason)
 		v.propose(ctx, store.Command{Pin: &pin})
@@ -74,8 +74,8 @@ func (v *Versions) removeStalePins(ctx context.Context) {
 	}
 }
 
-// pinnable reports whether a pin concerns the newest content of its record, and is not covered by an existing pin.
-func (v *Versions) pinnable(pin store.Pin) bool {
+// canPin reports whether a pin concerns the newest content of its record, and is not covered by an existing pin.
+func (v *Versions) canPin(pin store.Pin) bool {
 	rec, err := v.Store.Get(pin.Key)
 	if err != nil || rec == nil || !strings.HasPrefix(pin.Hash, rec.Cur.Hash) {
 		return false
@@ -92,7 +92,7 @@ func (v *Versions) propose(ctx context.Context, cmd store.Command) {
 	}
 }
 
-// committedPayload returns the payload of a record, nil = there is none.
+// committedPayload returns the payload of a record, or nil if the record does not exist.
 func (v *Versions) committedPayload(k record.Key) []byte {
 	rec, err := v.Store.Get(k)
 	if err != nil || rec == nil {

@@ -29,7 +29,7 @@ var gateway = record.Key{Cluster: replicatest.Cluster, Namespace: "default", Kin
 type world struct {
 	*testing.T
 	DB        *store.Store
-	committed *replicatest.Committed
+	committed *replicatest.Store
 	versions  *Versions
 	owner     bool              // the replica that is asked owns the shard, and so has the Secrets
 	objects   map[string]string // manifests by kind/name

@@ -1,5 +1,6 @@
-// Package crashes records the crashes of Envoys in the history and as events, with the changes that came just before.
-// It runs on the leader. Proxies repeat their crashes in every report, so a new leader needs nothing from the last one.
+// Package crashes records Envoy crashes in the history and as Kubernetes events, with the changes that preceded them.
+// It runs on the leader. Proxies repeat their crashes in every report, so a new leader needs no state from its
+// predecessor.
 package crashes
 
 import (
@@ -22,29 +23,30 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Operation marks the entries of the history that are crashes.
+// Operation is the store.Action.Operation of history entries that record a crash.
 const Operation = "crash"
 
 const (
-	// tooOld is the age from which a crash is not recorded. The history may have dropped its first entry by then.
-	tooOld = time.Hour
-	// A fleet that crashes all the time must not push the changes out of the history. Each entry has the pod's count, so
-	// those that are left out still show.
-	burst, sustained = 10, time.Minute
+	// maxCrashAge is the age beyond which a crash is not recorded. By then, the history may have dropped the entry that
+	// shows that the crash is already recorded.
+	maxCrashAge = time.Hour
+	// Crash entries are rate limited per fleet, so that a crash loop cannot push other changes out of the history. Each
+	// entry includes the pod's restart count, so skipped crashes remain visible.
+	recordBurst, recordInterval = 10, time.Minute
 )
 
 // Config connects a Recorder to its replica.
 type Config struct {
 	Store   *store.Store
 	Propose func(context.Context, store.Command) (store.Result, error)
-	// Dependents returns the records of a Gateway, of its ListenerSets and routes, and of policies.
+	// Dependents returns the record keys of a Gateway, of its ListenerSets and routes, and of policies.
 	Dependents func(gateway record.Key) []record.Key
 	// Notify sends an event about a Gateway.
 	Notify func(gateway record.Key, reason, text string)
 	Log    *slog.Logger
 }
 
-// Recorder takes reports at any time, and records their crashes while Run runs.
+// Recorder accepts proxy reports at any time, and records their crashes while Run is running.
 type Recorder struct {
 	wake chan struct{}
 
@@ -57,9 +59,9 @@ func New() *Recorder {
 	return &Recorder{wake: make(chan struct{}, 1), pending: map[[2]string]xds.Report{}}
 }
 
-// Observe takes the report of a proxy. It does not block.
+// Observe queues a proxy's report if it has a recent crash. It does not block.
 func (r *Recorder) Observe(p xds.Report) {
-	if !p.Crashes.Valid() || time.Since(p.Crashes.Newest().Time) > tooOld {
+	if !p.Crashes.Valid() || time.Since(p.Crashes.Newest().Time) > maxCrashAge {
 		return
 	}
 	r.mu.Lock()
@@ -68,7 +70,7 @@ func (r *Recorder) Observe(p xds.Report) {
 	loop.Notify(r.wake)
 }
 
-func (r *Recorder) take() []xds.Report {
+func (r *Recorder) takePending() []xds.Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer clear(r.pending)
@@ -77,13 +79,13 @@ func (r *Recorder) take() []xds.Report {
 
 // Run records crashes until ctx ends.
 func (r *Recorder) Run(ctx context.Context, c Config) {
-	t := &term{Config: c, seen: map[string]time.Time{}, budgets: map[string]*rate.Limiter{}}
+	t := &leaderTerm{Config: c, seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}}
 	for {
-		reports := r.take()
+		reports := r.takePending()
 		if err := t.record(ctx, reports); err != nil && ctx.Err() == nil {
 			c.Log.Warn("a crash of Envoy is not in the history yet, retrying", "err", err)
 			for _, p := range reports {
-				r.retry(p)
+				r.requeue(p)
 			}
 		}
 		loop.Pause(ctx, time.Second/4)
@@ -95,8 +97,8 @@ func (r *Recorder) Run(ctx context.Context, c Config) {
 	}
 }
 
-// retry is like Observe, but keeps a newer report.
-func (r *Recorder) retry(p xds.Report) {
+// requeue queues a report again, unless a newer report of the same proxy is pending.
+func (r *Recorder) requeue(p xds.Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, newer := r.pending[[2]string{p.Fleet, p.Proxy}]; !newer {
@@ -105,29 +107,30 @@ func (r *Recorder) retry(p xds.Report) {
 	loop.Notify(r.wake)
 }
 
-// term is the state of one leadership.
-type term struct {
+// leaderTerm holds the Recorder's state during one term as leader.
+type leaderTerm struct {
 	Config
-	seen    map[string]time.Time     // the crashes that were handled, by ID
-	budgets map[string]*rate.Limiter // by fleet
+	seen     map[string]time.Time     // the crashes that were handled, by ID
+	limiters map[string]*rate.Limiter // by fleet
 }
 
 // crash is a crash of one proxy.
 type crash struct {
 	xds.Crash
-	of      xds.Report
-	ordinal int // among the crashes of its pod, from 1
+	report  xds.Report
+	ordinal int // position among the pod's crashes, starting at 1
 }
 
-// id identifies the entry of the history. A proxy chooses only a part of it, so it cannot hide the crash of another.
-func (c crash) id() string { return strings.Join([]string{c.of.Fleet, c.of.Proxy, c.ID}, " ") }
+// id returns the ID of the crash's history entry. The proxy chooses only the last part of the ID, so it cannot hide
+// another proxy's crash.
+func (c crash) id() string { return strings.Join([]string{c.report.Fleet, c.report.Proxy, c.ID}, " ") }
 
-// unseen returns the crashes that were not handled yet, oldest first.
-func (t *term) unseen(reports []xds.Report) (out []crash) {
+// unseenCrashes returns the crashes that were not handled yet, oldest first.
+func (t *leaderTerm) unseenCrashes(reports []xds.Report) (out []crash) {
 	for _, p := range reports {
 		for i, one := range p.Crashes.Last {
 			c := crash{one, p, p.Crashes.Total - len(p.Crashes.Last) + i + 1}
-			if _, seen := t.seen[c.id()]; !seen && time.Since(c.Time) < tooOld {
+			if _, seen := t.seen[c.id()]; !seen && time.Since(c.Time) < maxCrashAge {
 				out = append(out, c)
 			}
 		}
@@ -136,19 +139,19 @@ func (t *term) unseen(reports []xds.Report) (out []crash) {
 	return out
 }
 
-func (t *term) record(ctx context.Context, reports []xds.Report) error {
-	all := t.unseen(reports)
+func (t *leaderTerm) record(ctx context.Context, reports []xds.Report) error {
+	all := t.unseenCrashes(reports)
 	if len(all) == 0 {
 		return nil
 	}
-	maps.DeleteFunc(t.seen, func(_ string, at time.Time) bool { return time.Since(at) > tooOld })
-	maps.DeleteFunc(t.budgets, func(_ string, l *rate.Limiter) bool { return l.Tokens() >= burst })
-	past, err := readPast(t.Store, all[0].Time.Add(-justBefore))
+	maps.DeleteFunc(t.seen, func(_ string, at time.Time) bool { return time.Since(at) > maxCrashAge })
+	maps.DeleteFunc(t.limiters, func(_ string, l *rate.Limiter) bool { return l.Tokens() >= recordBurst })
+	past, err := readRecentHistory(t.Store, all[0].Time.Add(-lookback))
 	if err != nil {
 		return err
 	}
 	for _, c := range all {
-		if !past.recorded[c.id()] && t.allows(c.of.Fleet) {
+		if !past.recordedIDs[c.id()] && t.allowEntry(c.report.Fleet) {
 			if err := t.publish(ctx, c, past); err != nil {
 				return err
 			}
@@ -158,31 +161,31 @@ func (t *term) record(ctx context.Context, reports []xds.Report) error {
 	return nil
 }
 
-func (t *term) allows(fleet string) bool {
-	if t.budgets[fleet] == nil {
-		t.budgets[fleet] = rate.NewLimiter(rate.Every(sustained), burst)
+func (t *leaderTerm) allowEntry(fleet string) bool {
+	if t.limiters[fleet] == nil {
+		t.limiters[fleet] = rate.NewLimiter(rate.Every(recordInterval), recordBurst)
 	}
-	return t.budgets[fleet].Allow()
+	return t.limiters[fleet].Allow()
 }
 
 // publish writes a crash to the history, to the log and to an event.
-func (t *term) publish(ctx context.Context, c crash, past past) error {
-	cluster, namespace, name := record.SplitName(c.of.Fleet)
+func (t *leaderTerm) publish(ctx context.Context, c crash, past recentHistory) error {
+	cluster, namespace, name := record.SplitName(c.report.Fleet)
 	gateway := record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
 	what := fmt.Sprintf("%s, restart %d; %s", api.DescribeCrash(c.Crash), c.ordinal,
-		past.before(c.Time, t.Dependents(gateway)))
+		past.describeChangesBefore(c.Time, t.Dependents(gateway)))
 	if t.Store.Level() >= format.OperatorActions {
 		if _, err := t.Propose(ctx, store.Command{Action: &store.ActionCommand{Time: c.Time.Unix(), Cluster: cluster,
 			Note:   fmt.Sprintf("Envoy of Gateway %s/%s %s", namespace, name, what),
-			Action: store.Action{ID: c.id(), Operation: Operation, Kind: "Proxy", Name: c.of.Name()}}}); err != nil {
+			Action: store.Action{ID: c.id(), Operation: Operation, Kind: "Proxy", Name: c.report.Name()}}}); err != nil {
 			return err
 		}
 	}
-	t.Log.Warn("an Envoy "+what, "fleet", c.of.Fleet, "proxy", c.of.Name())
+	t.Log.Warn("an Envoy "+what, "fleet", c.report.Fleet, "proxy", c.report.Name())
 	reason := "EnvoyCrashed"
 	if c.Hung {
 		reason = "EnvoyHung"
 	}
-	t.Notify(gateway, reason, fmt.Sprintf("Envoy of pod %s %s", c.of.Name(), what))
+	t.Notify(gateway, reason, fmt.Sprintf("Envoy of pod %s %s", c.report.Name(), what))
 	return nil
 }

@@ -12,22 +12,22 @@ import (
 )
 
 const (
-	justBefore = 10 * time.Minute // how long before a crash a change is worth naming
-	named      = 5                // how many changes are named
+	lookback        = 10 * time.Minute // how long before a crash a change is still listed
+	maxNamedChanges = 5                // how many changes are listed
 )
 
-// past is the newest part of the history.
-type past struct {
-	changes  []store.Past    // newest first, without their contents
-	recorded map[string]bool // the IDs of crashes
+// recentHistory is the newest part of the history.
+type recentHistory struct {
+	changes     []store.Past    // newest first, without their contents
+	recordedIDs map[string]bool // the IDs of the actions, including crashes, that are in the history
 }
 
-// readPast reads the history back to a time.
-func readPast(db *store.Store, since time.Time) (past, error) {
-	out := past{recorded: map[string]bool{}}
+// readRecentHistory reads the history from the newest entry back to since.
+func readRecentHistory(db *store.Store, since time.Time) (recentHistory, error) {
+	out := recentHistory{recordedIDs: map[string]bool{}}
 	err := db.History(func(p store.Past, _ *store.Content) bool {
-		if p.Action != nil { // its time is not that of its place in the log
-			out.recorded[p.Action.ID] = true
+		if p.Action != nil { // An action's time can be older than its position in the log, so it does not end the scan.
+			out.recordedIDs[p.Action.ID] = true
 			return true
 		}
 		out.changes = append(out.changes, store.Past{Index: p.Index, Time: p.Time, Key: p.Key, Deleted: p.Deleted})
@@ -36,17 +36,17 @@ func readPast(db *store.Store, since time.Time) (past, error) {
 	return out, err
 }
 
-// before describes the last changes before a time that may have reached the proxies of a Gateway. Its owner reads this,
-// so it names nothing from namespaces that have no part in it.
-func (p past) before(t time.Time, dependents []record.Key) string {
-	concerns := concerning(dependents)
+// describeChangesBefore describes the last changes before t that may have reached a Gateway's proxies. The Gateway's
+// owner reads the text, so it names no objects from namespaces that are unrelated to the Gateway.
+func (p recentHistory) describeChangesBefore(t time.Time, dependents []record.Key) string {
+	concerns := relevanceFilter(dependents)
 	var found []string
 	more := 0
 	for _, c := range p.changes {
 		age := t.Sub(time.Unix(c.Time, 0))
 		switch {
-		case age < 0 || age > justBefore || !concerns(c):
-		case len(found) == named:
+		case age < 0 || age > lookback || !concerns(c):
+		case len(found) == maxNamedChanges:
 			more++
 		default:
 			kind, namespace, name := translate.ObjectOf(c.Key)
@@ -54,7 +54,7 @@ func (p past) before(t time.Time, dependents []record.Key) string {
 		}
 	}
 	if len(found) == 0 {
-		return fmt.Sprintf("nothing of its Gateway changed in the %.0f minutes before", justBefore.Minutes())
+		return fmt.Sprintf("nothing of its Gateway changed in the %.0f minutes before", lookback.Minutes())
 	}
 	if more > 0 {
 		found = append(found, fmt.Sprintf("and %d more", more))
@@ -62,9 +62,9 @@ func (p past) before(t time.Time, dependents []record.Key) string {
 	return "changed just before: " + strings.Join(found, ", ")
 }
 
-// concerning returns a function that reports whether a change is of a Gateway, of what is attached to it, or of another
-// object in the namespaces of these.
-func concerning(dependents []record.Key) func(store.Past) bool {
+// relevanceFilter returns a function that reports whether a change is relevant to a Gateway. Relevant objects are the
+// Gateway, its ListenerSets and routes, and the objects in their namespaces that are of other kinds or were deleted.
+func relevanceFilter(dependents []record.Key) func(store.Past) bool {
 	attachable := []record.Kind{record.KindGateway, record.KindListenerSet, record.KindRoute}
 	attached, namespaces := map[record.Key]bool{}, map[[2]string]bool{}
 	for _, k := range dependents {

@@ -30,7 +30,7 @@ import (
 type installed struct {
 	*Publisher
 	*apiserver.Server
-	committed *replicatest.Committed
+	committed *replicatest.Store
 	keeper    *statuses.Keeper
 	deposed   atomic.Bool
 }
@@ -47,7 +47,7 @@ func install(t *testing.T, hostname string) *installed {
 	c := in.committed
 	c.Apply(store.Command{Bootstrap: &store.BootstrapCommand{ClusterID: "group", Level: format.Newest}})
 	c.Put(gatewayWith("true") + routeFor(hostname))
-	c.Swept()
+	c.FinishSweep()
 	c.Apply(store.Command{Fleet: &store.Fleet{Name: "dev/default/gw", Provisioned: true, Proxies: []string{"pod"},
 		Addresses: []string{"10.96.0.9", ipA, "2001:db8::1"}, ClusterIPs: []string{"10.96.0.9"}}})
 	in.keeper.Attach(c.DB, servingtest.Pipeline(t, c, in.Touch), servingtest.Registry(t))

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// backlog holds the hostnames whose objects differ from the desired ones.
+// backlog holds the hostnames whose DNSEndpoint objects differ from the desired state.
 type backlog struct {
-	pending map[*host]bool
-	failed  map[*host]error     // failed has the pending ones whose last write has failed.
-	unread  map[*host]bool      // unread has those whose objects external-dns has not read.
-	held    map[*host]time.Time // held has the time before which each is not written.
-	// lanes has the new hostnames, and all others. They take turns, so that a drain and new routes do not block each
-	// other. They may contain hostnames that are held, or no longer pending.
-	lanes  [2][]*host
-	queued map[*host]bool // queued has those in lanes.
+	pending   map[*host]bool
+	failed    map[*host]error     // pending hostnames whose last write failed
+	unread    map[*host]bool      // hostnames whose objects external-dns has not read yet
+	heldUntil map[*host]time.Time // the earliest time at which each delayed hostname may be written
+	// queues holds one queue for new hostnames, and one for existing hostnames. The queues alternate, so that a drain
+	// and new routes do not block each other. They may contain hostnames that are delayed, or no longer pending.
+	queues [2][]*host
+	queued map[*host]bool // the hostnames that are in queues
 }
 
 func newBacklog() backlog {
 	return backlog{pending: map[*host]bool{}, failed: map[*host]error{}, unread: map[*host]bool{},
-		held: map[*host]time.Time{}, queued: map[*host]bool{}}
+		heldUntil: map[*host]time.Time{}, queued: map[*host]bool{}}
 }
 
 func (b *backlog) setPending(h *host, pending bool) {
@@ -42,23 +42,24 @@ func (b *backlog) enqueue(h *host) {
 	if b.queued[h] || !b.pending[h] {
 		return
 	}
-	lane := &b.lanes[0]
+	lane := &b.queues[0]
 	if h.object != nil {
-		lane = &b.lanes[1]
+		lane = &b.queues[1]
 	}
 	*lane, b.queued[h] = append(*lane, h), true
 }
 
-// hold puts off the next write of a hostname. It never extends a delay, so that constant changes cannot block a drain.
-func (b *backlog) hold(h *host, until time.Time) {
-	if _, held := b.held[h]; !held {
-		b.held[h] = until
+// delayWrite postpones the next write of a hostname. It never extends a delay, so that constant changes cannot block a
+// drain.
+func (b *backlog) delayWrite(h *host, until time.Time) {
+	if _, held := b.heldUntil[h]; !held {
+		b.heldUntil[h] = until
 	}
 }
 
-// next removes and returns at most n hostnames that are due.
-func (b *backlog) next(n int, now time.Time) (out []*host) {
-	maps.DeleteFunc(b.held, func(h *host, until time.Time) bool {
+// takeDue removes and returns at most n hostnames that are due.
+func (b *backlog) takeDue(n int, now time.Time) (out []*host) {
+	maps.DeleteFunc(b.heldUntil, func(h *host, until time.Time) bool {
 		if now.Before(until) {
 			return false
 		}
@@ -66,14 +67,14 @@ func (b *backlog) next(n int, now time.Time) (out []*host) {
 		return true
 	})
 	for turn := 0; len(out) < n && len(b.queued) > 0; turn++ {
-		lane := &b.lanes[turn%2]
+		lane := &b.queues[turn%2]
 		if len(*lane) == 0 {
 			continue
 		}
 		h := (*lane)[0]
 		*lane = (*lane)[1:]
 		delete(b.queued, h)
-		if _, held := b.held[h]; b.pending[h] && !held {
+		if _, held := b.heldUntil[h]; b.pending[h] && !held {
 			out = append(out, h)
 		}
 	}

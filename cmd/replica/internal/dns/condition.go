@@ -15,87 +15,95 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A verdict says whether a hostname has the addresses of one Gateway, or why not. It names no other cluster, because
-// the members read it.
+// A verdict says whether a Gateway's addresses are published for a hostname, and if not, why. It never names another
+// cluster, because users of each member cluster can read it.
 type verdict struct{ reason, message string }
 
 var (
-	published = verdict{"Published", "its DNSEndpoint has the address of this Gateway"}
-	drained   = verdict{"Drained", "this cluster is drained, so its address is left out"}
-	standby   = verdict{"Standby", "a CNAME cannot stand beside another record, so this Gateway is left out " +
+	verdictPublished = verdict{"Published", "its DNSEndpoint has the address of this Gateway"}
+	verdictDrained   = verdict{"Drained", "this cluster is drained, so its address is left out"}
+	verdictStandby   = verdict{"Standby", "a CNAME cannot stand beside another record, so this Gateway is left out " +
 		"while another one serves"}
-	undecided = verdict{"Pending", "the leader has not read its DNSEndpoint yet; see fleetgate status if this lasts"}
-	unwritten = verdict{"Pending", "its DNSEndpoint is not written yet; see fleetgate status if this lasts"}
-	unready   = verdict{"Pending", "not all Envoys of this Gateway are ready, connected and up to date"}
-	notServed = verdict{"NotServed", "no valid route and listener serve it; see their conditions"}
-	noAddress = verdict{"NoAddress", "the Gateway has no address that may be published: give it a load balancer"}
-	tooLong   = verdict{"InvalidHostname", "a label has more than the 63 characters that DNS allows: shorten it"}
-	noDomain  = verdict{"NotConfigured", "the leader's --dns-domains lacks its domain, so its records are left as " +
-		"they are: ask the operator of Fleetgate to add it"}
+	verdictUndecided = verdict{"Pending",
+		"the leader has not read its DNSEndpoint yet; see fleetgate status if this lasts"}
+	verdictNotWritten = verdict{"Pending", "its DNSEndpoint is not written yet; see fleetgate status if this lasts"}
+	verdictNotReady   = verdict{"Pending", "not all Envoys of this Gateway are ready, connected and up to date"}
+	verdictNotServed  = verdict{"NotServed", "no valid route and listener serve it; see their conditions"}
+	verdictNoAddress  = verdict{"NoAddress",
+		"the Gateway has no address that may be published: give it a load balancer"}
+	verdictLabelTooLong = verdict{"InvalidHostname",
+		"a label has more than the 63 characters that DNS allows: shorten it"}
+	verdictNoDomain = verdict{"NotConfigured", "the leader's --dns-domains lacks its domain, so its records " +
+		"are left as they are: ask the operator of Fleetgate to add it"}
 )
 
-// notAllowed names the cluster, since its name in Fleetgate need not be that of any context.
-func notAllowed(cluster string) verdict {
+// verdictNotAllowed returns the verdict for a cluster that may not publish a hostname. The message names the cluster,
+// because its name in Fleetgate may differ from its kubeconfig context.
+func verdictNotAllowed(cluster string) verdict {
 	return verdict{"NotAllowed", "the member cluster " + cluster + " may not publish it, or a domain that it covers: " +
 		"use another hostname, or ask the operator of Fleetgate to change --dns-domains"}
 }
 
-// harmless lists the verdicts that need no repair. Of several hostnames, the last in this list decides.
-var harmless = []verdict{published, standby, drained, unwritten, unready, undecided}
+// harmlessVerdicts lists the verdicts that need no action, in order of increasing severity. For a route with several
+// hostnames, the most severe verdict is reported.
+var harmlessVerdicts = []verdict{verdictPublished, verdictStandby, verdictDrained, verdictNotWritten,
+	verdictNotReady, verdictUndecided}
 
 func (v verdict) severity() int {
-	if i := slices.Index(harmless, v); i >= 0 {
+	if i := slices.Index(harmlessVerdicts, v); i >= 0 {
 		return i
 	}
-	return len(harmless)
+	return len(harmlessVerdicts)
 }
 
 func (v verdict) status() metav1.ConditionStatus {
 	switch v {
-	case published, standby, drained:
+	case verdictPublished, verdictStandby, verdictDrained:
 		return metav1.ConditionTrue
-	case undecided:
+	case verdictUndecided:
 		return metav1.ConditionUnknown
 	}
 	return metav1.ConditionFalse
 }
 
-// refusal returns why a cluster can never publish a hostname, or the zero verdict.
-func (s *Settings) refusal(cluster, hostname string) verdict {
+// checkHostname returns the verdict that explains why a cluster can never publish a hostname. It returns the zero
+// verdict if the cluster can.
+func (s *Settings) checkHostname(cluster, hostname string) verdict {
 	switch {
 	case s.domainOf(hostname) == "":
-		return noDomain
+		return verdictNoDomain
 	case !s.allows(cluster, hostname):
-		return notAllowed(cluster)
+		return verdictNotAllowed(cluster)
 	case hasLongLabel(hostname):
-		return tooLong
+		return verdictLabelTooLong
 	}
 	return verdict{}
 }
 
-func verdictOf(c candidate, routes claim, chosen bool) verdict {
+func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 	switch {
 	case len(c.published) > 0:
-		return published
+		return verdictPublished
 	case chosen:
-		return unwritten
-	case routes.obstacle != verdict{}:
-		return routes.obstacle
-	case !routes.works:
-		return notServed
+		return verdictNotWritten
+	case routes.blocker != verdict{}:
+		return routes.blocker
+	case !routes.healthy:
+		return verdictNotServed
 	case c.drained:
-		return drained
+		return verdictDrained
 	case !c.ready:
-		return unready
+		return verdictNotReady
 	case len(c.addresses) == 0:
-		return noAddress
+		return verdictNoAddress
 	}
-	return standby
+	return verdictStandby
 }
 
-// AddConditions returns the status of a route with the condition fleetgate.io/DNS, at each parent that takes part.
+// AddConditions returns a route's status with the condition fleetgate.io/DNS added to each parent that takes part in
+// DNS publishing.
 func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) assemble.RouteStatus {
-	hosts := p.source.hosts(route)
+	hosts := p.source.routeHosts(route)
 	if len(hosts) == 0 {
 		return s
 	}
@@ -104,19 +112,19 @@ func (p *Publisher) AddConditions(route record.Key, s assemble.RouteStatus) asse
 		names := map[verdict][]string{}
 		for _, h := range hosts {
 			if reflect.DeepEqual(h.Ref(), parent.Ref) {
-				v := p.verdict(route.Cluster, h)
+				v := p.verdictFor(route.Cluster, h)
 				names[v] = append(names[v], h.Name)
 			}
 		}
 		if len(names) > 0 {
-			s.Parents[i].Conditions = append(slices.Clip(parent.Conditions), condition(names, s.Object.Generation))
+			s.Parents[i].Conditions = append(slices.Clip(parent.Conditions), dnsCondition(names, s.Object.Generation))
 		}
 	}
 	return s
 }
 
-func (p *Publisher) verdict(cluster string, of assemble.DNSHost) verdict {
-	v := p.settings.refusal(cluster, of.Name)
+func (p *Publisher) verdictFor(cluster string, of assemble.DNSHost) verdict {
+	v := p.settings.checkHostname(cluster, of.Name)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.table != nil {
@@ -124,12 +132,12 @@ func (p *Publisher) verdict(cluster string, of assemble.DNSHost) verdict {
 			v = cmp.Or(v, h.verdicts[of.Fleet])
 		}
 	}
-	return cmp.Or(v, p.mirror[[2]string{endpoint.Name(of.Name), of.Fleet}], undecided)
+	return cmp.Or(v, p.mirroredVerdicts[[2]string{endpoint.Name(of.Name), of.Fleet}], verdictUndecided)
 }
 
-// condition describes the hostnames with the worst verdict.
-func condition(names map[verdict][]string, generation int64) metav1.Condition {
-	worst := published
+// dnsCondition returns a condition that describes the hostnames with the most severe verdict.
+func dnsCondition(names map[verdict][]string, generation int64) metav1.Condition {
+	worst := verdictPublished
 	for v := range names {
 		if cmp.Or(cmp.Compare(v.severity(), worst.severity()), cmp.Compare(v.message, worst.message)) > 0 {
 			worst = v

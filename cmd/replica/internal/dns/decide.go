@@ -6,65 +6,66 @@ import (
 	"slices"
 )
 
-// A candidate is a Gateway that may publish a hostname, and either has a route for it or is in its records.
+// A candidate is a Gateway that is allowed to publish a hostname. The Gateway has a route for the hostname, or is
+// already in the hostname's DNS records.
 type candidate struct {
 	fleet     string
-	addresses []string // addresses are the usable ones that it has now.
-	published []string // published are those in the records.
-	routed    bool     // routed means that it has a route for the hostname, or that this is unknown.
-	ready     bool     // ready means that all its Envoys are connected, and run the route with a certificate.
-	heard     bool     // heard means that some Envoy is connected.
-	down      bool     // down means that it is known not to serve the hostname.
-	drained   bool     // drained means that its cluster is drained completely.
+	addresses []string // the Gateway's current usable addresses
+	published []string // the Gateway's addresses that are in the DNS records
+	hasRoute  bool     // The Gateway has a route for the hostname, or its routes are not known yet.
+	ready     bool     // All of the Gateway's Envoys are connected, and run the route with a certificate.
+	hasEnvoy  bool     // At least one of the Gateway's Envoys is connected.
+	down      bool     // The Gateway is known not to serve the hostname.
+	drained   bool     // The Gateway's cluster is completely drained.
 }
 
-// A rank orders the candidates for one type of record. Only those with the lowest rank are published.
+// A rank orders the candidates for one DNS record type. Only the candidates with the lowest rank are published.
 type rank int
 
 const (
-	active        rank = iota // It serves as far as is known, and is not drained.
-	drainedInside             // It is drained, and still in the records.
-	drainedReady              // It is drained, and could return.
-	failed                    // It is down, and still in the records.
-	unusable
+	rankActive           rank = iota // The Gateway is not known to be down, and is not drained.
+	rankDrainedPublished             // The Gateway is drained, but still in the DNS records.
+	rankDrainedReady                 // The Gateway is drained, but ready to be published again.
+	rankDown                         // The Gateway is down, but still in the DNS records.
+	rankUnusable
 )
 
-// offer returns the addresses of a type with which a candidate could be published. Adding one takes proof that it
-// works, whereas keeping one takes none.
-func (c candidate) offer(kind string) ([]string, rank) {
-	inside := func(a string) bool { return slices.Contains(c.published, a) }
+// eligibleAddresses returns the candidate's addresses of one record type that could be published, and the candidate's
+// rank. A new address requires a ready Gateway, but an address that is already published does not.
+func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
+	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
 	addresses := slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
-		return typeOf(a) != kind || !c.ready && !inside(a)
+		return recordType(a) != kind || !c.ready && !isPublished(a)
 	})
 	switch {
-	case len(addresses) == 0 || !c.routed:
-		return nil, unusable
+	case len(addresses) == 0 || !c.hasRoute:
+		return nil, rankUnusable
 	case c.down:
-		return addresses, failed
+		return addresses, rankDown
 	case !c.drained:
-		return addresses, active
-	case slices.ContainsFunc(addresses, inside):
-		return addresses, drainedInside
+		return addresses, rankActive
+	case slices.ContainsFunc(addresses, isPublished):
+		return addresses, rankDrainedPublished
 	}
-	return addresses, drainedReady
+	return addresses, rankDrainedReady
 }
 
-// decide returns the addresses that a hostname should have, by fleet. Candidates must be sorted by fleet. The result is
-// the same if it is passed back as what is published, so a new leader changes nothing.
-func decide(all []candidate, weighted bool) map[string][]string {
-	out, rank4 := choose(all, typeA)
-	v6, rank6 := choose(all, typeAAAA)
+// decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.
+// Running it again with its result as the published addresses gives the same result, so a new leader changes nothing.
+func decideAddresses(all []candidate, weighted bool) map[string][]string {
+	out, rank4 := bestAddresses(all, typeA)
+	v6, rank6 := bestAddresses(all, typeAAAA)
 	for fleet, addresses := range v6 {
 		out[fleet] = append(out[fleet], addresses...)
 	}
-	// A CNAME cannot stand beside other records (RFC 1034, 3.6.2).
-	if names, best := choose(all, typeCNAME); best < min(rank4, rank6) {
-		out = singleNames(all, names, weighted)
+	// A CNAME cannot coexist with other records (RFC 1034, 3.6.2).
+	if names, best := bestAddresses(all, typeCNAME); best < min(rank4, rank6) {
+		out = limitCNAMEs(all, names, weighted)
 	}
-	if len(out) > 0 || !slices.ContainsFunc(all, func(c candidate) bool { return c.routed }) {
+	if len(out) > 0 || !slices.ContainsFunc(all, func(c candidate) bool { return c.hasRoute }) {
 		return out
 	}
-	for _, c := range all { // A route still has the hostname, so its last addresses stay.
+	for _, c := range all { // A route still uses the hostname, so keep the last published addresses.
 		if len(c.published) > 0 {
 			out[c.fleet] = c.published
 		}
@@ -72,26 +73,28 @@ func decide(all []candidate, weighted bool) map[string][]string {
 	return out
 }
 
-// choose returns the best addresses of one type, and their rank. A drain does not leave a hostname to clusters that are
-// all silent, since these may be gone.
-func choose(all []candidate, kind string) (map[string][]string, rank) {
-	best, relieved := unusable, false
+// bestAddresses returns the best-ranked addresses of one record type, and their rank. A drained Gateway with a
+// connected Envoy stays published until an active Gateway has one too, because a cluster without connected Envoys may
+// be gone.
+func bestAddresses(all []candidate, kind string) (map[string][]string, rank) {
+	best, canDrain := rankUnusable, false
 	for _, c := range all {
-		_, r := c.offer(kind)
-		best, relieved = min(best, r), relieved || r == active && c.heard
+		_, r := c.eligibleAddresses(kind)
+		best, canDrain = min(best, r), canDrain || r == rankActive && c.hasEnvoy
 	}
 	out := map[string][]string{}
 	for _, c := range all {
-		if addresses, r := c.offer(kind); r == best && r != unusable || r == drainedInside && c.heard && !relieved {
+		if addresses, r := c.eligibleAddresses(kind); r == best && r != rankUnusable ||
+			r == rankDrainedPublished && c.hasEnvoy && !canDrain {
 			out[c.fleet] = addresses
 		}
 	}
 	return out, best
 }
 
-// singleNames reduces the names of load balancers to what CNAME records can hold: one for each fleet with weights, and
-// otherwise one in all. It prefers a fleet that is published already.
-func singleNames(all []candidate, names map[string][]string, weighted bool) map[string][]string {
+// limitCNAMEs reduces the load balancer names to the number that CNAME records can hold: one per fleet if records are
+// weighted, and otherwise one in total. It prefers a fleet that is already published.
+func limitCNAMEs(all []candidate, names map[string][]string, weighted bool) map[string][]string {
 	out, first, settled := map[string][]string{}, "", false
 	for _, c := range all {
 		if names[c.fleet] == nil {

@@ -55,7 +55,7 @@ func (h *history) readdress(cluster string) {
 		address := strings.ReplaceAll(form, "N", fmt.Sprint(len(h.owners)+1))
 		all, h.owners[address] = append(all, address), cluster
 	}
-	h.sites[cluster].addresses = usable(all)
+	h.sites[cluster].addresses = usableAddresses(all)
 }
 
 func (h *history) change() {
@@ -65,13 +65,13 @@ func (h *history) change() {
 	case 0:
 		h.drain(cluster, []int{0, 40, 100}[h.random.IntN(3)])
 	case 1:
-		s.heard = !fails
+		s.hasEnvoy = !fails
 	case 2:
 		s.down = fails
 	case 3:
 		s.lags = fails
 	case 4:
-		s.complete = !fails
+		s.routesComplete = !fails
 	case 5:
 		h.readdress(cluster)
 	case 6:
@@ -119,14 +119,14 @@ func (h *history) rounds(n int) {
 }
 
 func hasType(addresses []string, kind string) bool {
-	return slices.ContainsFunc(addresses, func(a string) bool { return typeOf(a) == kind })
+	return slices.ContainsFunc(addresses, func(a string) bool { return recordType(a) == kind })
 }
 
 func (h *history) checkEntries(hostname string, before, after []string) {
 	for _, a := range after {
 		cluster := h.owners[a]
 		s := h.sites[cluster]
-		proven := h.has(cluster, hostname) && s.heard && !s.down && s.running >= h.routed[[2]string{cluster, hostname}]
+		proven := h.has(cluster, hostname) && s.hasEnvoy && !s.down && s.runningIndex >= h.routed[[2]string{cluster, hostname}]
 		if !slices.Contains(before, a) && (!proven || !slices.Contains(s.addresses, a)) {
 			h.t.Fatalf("%s: %s of %s has entered without proof: %+v", hostname, a, cluster, s)
 		}
@@ -140,15 +140,15 @@ func (h *history) checkEntries(hostname string, before, after []string) {
 func (h *history) checkRemovals(hostname string, before, after []string) {
 	for _, a := range before {
 		s := h.sites[h.owners[a]]
-		stillThere := !s.complete || h.has(h.owners[a], hostname) && slices.Contains(s.addresses, a)
+		stillThere := !s.routesComplete || h.has(h.owners[a], hostname) && slices.Contains(s.addresses, a)
 		switch {
 		case slices.Contains(after, a):
 		case len(after) == 0 && slices.ContainsFunc(someClusters, func(c string) bool { return h.has(c, hostname) }):
 			h.t.Fatalf("%s has lost its last address, %s", hostname, a)
-		case !stillThere, typeOf(a) == typeCNAME && len(after) > 0 && !hasType(after, typeCNAME):
-		case !s.down && s.drained < 100:
+		case !stillThere, recordType(a) == typeCNAME && len(after) > 0 && !hasType(after, typeCNAME):
+		case !s.down && s.drainedPercent < 100:
 			h.t.Fatalf("%s: %s has left for no reason: %+v", hostname, a, s)
-		case !hasType(after, typeOf(a)) && !hasType(after, typeCNAME):
+		case !hasType(after, recordType(a)) && !hasType(after, typeCNAME):
 			h.t.Fatalf("%s has lost %s, the last of its family", hostname, a)
 		}
 	}
@@ -170,7 +170,7 @@ func (h *history) checkAtRest() {
 	if before := h.stored[endpoint.Name(www)]; before != nil {
 		h.store(www, []*endpoint.Object{nil, {}}[h.random.IntN(2)])
 		h.run(roundInterval)
-		if after := h.stored[endpoint.Name(www)]; !same(before, after) {
+		if after := h.stored[endpoint.Name(www)]; !sameObject(before, after) {
 			h.t.Fatalf("after an edit, %+v became %+v", before, after)
 		}
 	}
@@ -180,20 +180,20 @@ func (h *history) checkComplete(hostname string, got []string) {
 	var healthy []string
 	wanted := false
 	for cluster, s := range h.sites {
-		wanted = wanted || h.has(cluster, hostname) || !s.complete
-		if h.has(cluster, hostname) && s.complete && s.heard && !s.lags && !s.down && s.drained < 100 {
+		wanted = wanted || h.has(cluster, hostname) || !s.routesComplete
+		if h.has(cluster, hostname) && s.routesComplete && s.hasEnvoy && !s.lags && !s.down && s.drainedPercent < 100 {
 			healthy = append(healthy, s.addresses...)
 		}
 	}
 	for _, a := range healthy {
-		if len(got) == 0 || typeOf(a) != typeCNAME && !slices.Contains(got, a) {
+		if len(got) == 0 || recordType(a) != typeCNAME && !slices.Contains(got, a) {
 			h.t.Fatalf("%s lacks %s: %v", hostname, a, got)
 		}
 	}
 	for _, a := range got {
 		s := h.sites[h.owners[a]]
-		due := s.down || s.drained == 100 || s.complete && !h.has(h.owners[a], hostname)
-		if !wanted || due && hasType(healthy, typeOf(a)) {
+		due := s.down || s.drainedPercent == 100 || s.routesComplete && !h.has(h.owners[a], hostname)
+		if !wanted || due && hasType(healthy, recordType(a)) {
 			h.t.Fatalf("%s still has %s: %+v", hostname, a, s)
 		}
 	}

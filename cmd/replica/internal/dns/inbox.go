@@ -10,22 +10,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// changes are what has happened since the last round.
+// changes holds the records and DNSEndpoints that have changed since the last round.
 type changes struct {
 	records map[record.Key]bool
 	objects map[string]*endpoint.Object
-	listed  bool // listed means that objects has all that exist.
+	listed  bool // listed means that objects is a complete list of the DNSEndpoints.
 }
 
-// inbox collects changes. Nothing else is called under its lock, so the pipeline may use it during a step.
+// inbox collects changes between rounds. It calls no other code while it holds its lock, so the pipeline may use it in
+// the middle of a step.
 type inbox struct {
 	mu       sync.Mutex
 	changes                  // The maps are nil unless this replica leads.
-	clusters map[string]bool // clusters has all that have had a record since this process began.
-	err      error           // err says why the objects cannot be read.
+	clusters map[string]bool // every cluster that has had a record since this process started
+	err      error           // why the DNSEndpoints cannot be read
 }
 
-func (in *inbox) touch(keys []record.Key) {
+func (in *inbox) addRecords(keys []record.Key) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, k := range keys {
@@ -36,7 +37,7 @@ func (in *inbox) touch(keys []record.Key) {
 	}
 }
 
-func (in *inbox) observe(objects map[string]*endpoint.Object, all bool) {
+func (in *inbox) addObjects(objects map[string]*endpoint.Object, all bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if all {
@@ -46,27 +47,27 @@ func (in *inbox) observe(objects map[string]*endpoint.Object, all bool) {
 	maps.Copy(in.objects, objects)
 }
 
-func (in *inbox) report(err error) {
+func (in *inbox) setReadError(err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.err = err
 }
 
-func (in *inbox) failure() error {
+func (in *inbox) readError() error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.err
 }
 
-// wasMember reports whether this process has served a cluster.
+// wasMember reports whether this process has ever seen a record of the cluster.
 func (in *inbox) wasMember(cluster string) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return in.clusters[cluster]
 }
 
-// take returns the changes, and begins to collect the next.
-func (in *inbox) take() changes {
+// takeChanges returns the collected changes, and starts a new collection.
+func (in *inbox) takeChanges() changes {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	out := in.changes

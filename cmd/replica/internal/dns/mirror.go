@@ -7,11 +7,13 @@ import (
 	"slices"
 )
 
-// The writer of a member cluster mirrors the leader's verdicts about that cluster's Gateways.
+// The replica that writes a member cluster's statuses keeps a copy of the leader's verdicts about that cluster's
+// Gateways.
 
-// A Verdict says whether a hostname has the addresses of a Gateway. Without a Reason, there no longer is one.
+// A Verdict says whether a hostname is published with the addresses of a Gateway. An empty Reason means that the
+// verdict was removed.
 type Verdict struct {
-	Name            string // Name is that of the hostname's DNSEndpoint.
+	Name            string // Name is the name of the hostname's DNSEndpoint.
 	Fleet           string
 	Reason, Message string `json:",omitempty"`
 }
@@ -19,7 +21,7 @@ type Verdict struct {
 // Cluster returns the member cluster of the Gateway.
 func (v Verdict) Cluster() string { return clusterOf(v.Fleet) }
 
-// Verdicts returns all verdicts about some clusters, on the leader.
+// Verdicts returns all verdicts about the given clusters. It returns nil unless this replica leads.
 func (p *Publisher) Verdicts(clusters []string) (out []Verdict) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,31 +42,31 @@ func (p *Publisher) Verdicts(clusters []string) (out []Verdict) {
 	return out
 }
 
-// Mirror records verdicts of the leader, and returns the clusters for which any was news.
+// Mirror stores verdicts that the leader has sent, and returns the clusters whose verdicts have changed.
 func (p *Publisher) Mirror(verdicts []Verdict) (clusters []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mirror == nil {
-		p.mirror = map[[2]string]verdict{}
+	if p.mirroredVerdicts == nil {
+		p.mirroredVerdicts = map[[2]string]verdict{}
 	}
 	changed := map[string]bool{}
 	for _, v := range verdicts {
 		at, next := [2]string{v.Name, v.Fleet}, verdict{v.Reason, v.Message}
-		if p.mirror[at] != next {
+		if p.mirroredVerdicts[at] != next {
 			changed[v.Cluster()] = true
 		}
 		if v.Reason == "" {
-			delete(p.mirror, at)
+			delete(p.mirroredVerdicts, at)
 		} else {
-			p.mirror[at] = next
+			p.mirroredVerdicts[at] = next
 		}
 	}
 	return slices.Collect(maps.Keys(changed))
 }
 
-// KeepMirror drops the mirrored verdicts of all but some clusters.
-func (p *Publisher) KeepMirror(keep func(cluster string) bool) {
+// PruneMirror drops the mirrored verdicts of every cluster for which keep returns false.
+func (p *Publisher) PruneMirror(keep func(cluster string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.mirror, func(at [2]string, _ verdict) bool { return !keep(clusterOf(at[1])) })
+	maps.DeleteFunc(p.mirroredVerdicts, func(at [2]string, _ verdict) bool { return !keep(clusterOf(at[1])) })
 }

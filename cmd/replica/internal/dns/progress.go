@@ -15,29 +15,29 @@ import (
 // Summary describes all hostnames after the last round.
 type Summary struct {
 	Hostnames int
-	Waiting   int    // Waiting counts the objects that are still to be written.
-	Unread    int    // Unread counts those that external-dns has not read.
+	Waiting   int    // Waiting counts the DNSEndpoints that are still to be written.
+	Unread    int    // Unread counts the DNSEndpoints that external-dns has not read.
 	Writes    int    // Writes counts the successful writes of this leader.
-	Problem   string // Problem says why records are not up to date, if that needs an operator.
+	Problem   string // Problem says why the DNS records are out of date, if an operator has to act.
 }
 
-// Summary returns nil unless this replica publishes hostnames. It does not block.
+// Summary returns the summary of the last round, or nil unless this replica publishes hostnames. It does not block.
 func (p *Publisher) Summary() *Summary { return p.summary.Load() }
 
-// Problems returns what `fleetgate status` shows. It does not block.
+// Problems returns the DNS problems that `fleetgate status` shows. It does not block.
 func (p *Publisher) Problems() []shard.Problem {
 	switch s := p.Summary(); {
 	case s == nil:
 	case s.Problem != "":
 		return []shard.Problem{{Object: "DNS", Message: s.Problem}}
-	case s.Unread > 0 && p.unheeded.Load():
+	case s.Unread > 0 && p.readsStalled.Load():
 		return []shard.Problem{{Object: "DNS", Message: "external-dns has not read the changed DNSEndpoints for " +
 			"minutes: check that it runs with --source=crd, and may update their status"}}
 	}
 	return nil
 }
 
-func (p *Publisher) publish(s Summary) {
+func (p *Publisher) storeSummary(s Summary) {
 	if before := p.summary.Swap(&s); s.Problem != "" && (before == nil || before.Problem == "") {
 		p.log.Warn("publishing hostnames failed, retrying", "err", s.Problem)
 	}
@@ -48,11 +48,11 @@ func (t *table) summarize() Summary {
 		Problem: t.problem()}
 }
 
-func unchanged(err error) string { return "records stay as they are: " + err.Error() }
+func describeFailure(err error) string { return "records stay as they are: " + err.Error() }
 
 func (t *table) problem() string {
-	if err := t.inbox.failure(); err != nil {
-		return unchanged(err)
+	if err := t.inbox.readError(); err != nil {
+		return describeFailure(err)
 	}
 	var first *host
 	for h := range t.failed {
@@ -61,40 +61,45 @@ func (t *table) problem() string {
 		}
 	}
 	if first != nil {
-		return unchanged(fmt.Errorf("writing the DNSEndpoint of %s: %w", first.name, t.failed[first]))
+		return describeFailure(fmt.Errorf("writing the DNSEndpoint of %s: %w", first.name, t.failed[first]))
 	}
-	var strangers []string
+	var unknown []string
 	for fleet, g := range t.gateways {
-		if g.stranger() {
-			strangers = append(strangers, clusterOf(fleet))
+		if g.inUnknownCluster() {
+			unknown = append(unknown, clusterOf(fleet))
 		}
 	}
-	if len(strangers) == 0 {
+	if len(unknown) == 0 {
 		return ""
 	}
-	slices.Sort(strangers)
+	slices.Sort(unknown)
 	return "records keep the addresses of clusters that are not members (" +
-		strings.Join(slices.Compact(strangers), ", ") + "): add them again, or take them out of --dns-domains"
+		strings.Join(slices.Compact(unknown), ", ") + "): add them again, or take them out of --dns-domains"
 }
 
-// Progress says how far the records have followed the drain of a cluster, or its end. The numbers count the cluster's
-// hostnames.
+// Progress says how far the DNS records reflect the start or the end of a cluster's drain. The numbers count the
+// cluster's hostnames.
 type Progress struct {
 	Enabled bool // Enabled means that this replica has domains to publish.
-	Known   bool // Known means that the numbers are valid: the leader has read the objects, and the drain.
-	Waiting int  // Waiting counts those whose objects are still to be written.
-	Kept    int  // Kept counts those that keep an address of the completely drained cluster, for want of another.
-	Missing int  // Missing counts those that get its address once its Envoys are ready.
-	Doubted bool // Doubted means that its API server has not answered since its drain changed: see gateway.doubted.
-	Unread  int  // Unread counts those that are written, and that external-dns has not read.
-	// Unlisted counts the objects with its address that the leader leaves as they are, since it lacks their domain.
-	Unlisted    int
-	Unaddressed string // Unaddressed is the first of its Gateways that has hostnames, but no usable address.
-	TTL         time.Duration
-	Problem     string // Problem is that of Summary.
+	Known   bool // Known means that the numbers are valid: the leader has read the DNSEndpoints and the drain.
+	Waiting int  // Waiting counts the hostnames whose DNSEndpoints are still to be written.
+	// Kept counts the hostnames that keep an address of the fully drained cluster, as they have no other.
+	Kept    int
+	Missing int // Missing counts the hostnames that will get the cluster's address once its Envoys are ready.
+	// Unconfirmed means that the cluster's API server has not responded since the drain changed. See
+	// gateway.unconfirmedSince.
+	Unconfirmed bool
+	Unread      int // Unread counts the hostnames whose DNSEndpoints are written, but not yet read by external-dns.
+	// Unmanaged counts the DNSEndpoints that have the cluster's address, but that the leader leaves alone because their
+	// domain is not configured.
+	Unmanaged int
+	// FleetWithoutAddress is the cluster's first Gateway that has hostnames but no usable address.
+	FleetWithoutAddress string
+	TTL                 time.Duration
+	Problem             string // Problem is a copy of Summary.Problem.
 
-	Fleets    []string // Fleets lists the Gateways of the cluster that have such hostnames, sorted.
-	OnlyHosts []string // OnlyHosts lists those whose clients no other cluster can take, or not all, sorted.
+	Fleets    []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
+	OnlyHosts []string // OnlyHosts lists the hostnames whose clients cannot all move to other clusters, sorted.
 }
 
 // Progress returns the progress of a member cluster.
@@ -115,18 +120,18 @@ func (p *Publisher) Progress(cluster string) Progress {
 		if clusterOf(fleet) != cluster {
 			continue
 		}
-		out.Known = out.Known && t.source.fleet(fleet).drained == g.drained
-		out.Fleets, out.Doubted = append(out.Fleets, fleet), out.Doubted || !g.doubted.IsZero()
+		out.Known = out.Known && t.source.fleet(fleet).drainedPercent == g.drainedPercent
+		out.Fleets, out.Unconfirmed = append(out.Fleets, fleet), out.Unconfirmed || !g.unconfirmedSince.IsZero()
 		for h := range g.hosts {
 			hosts[h] = append(hosts[h], fleet)
 		}
 	}
 	for h, fleets := range hosts {
-		t.count(&out, h, fleets)
+		t.addToProgress(&out, h, fleets)
 	}
-	for _, fleets := range t.unlisted {
+	for _, fleets := range t.unmanagedObjects {
 		if slices.ContainsFunc(fleets, func(f string) bool { return clusterOf(f) == cluster }) {
-			out.Unlisted++
+			out.Unmanaged++
 		}
 	}
 	slices.Sort(out.Fleets)
@@ -134,49 +139,51 @@ func (p *Publisher) Progress(cluster string) Progress {
 	return out
 }
 
-// count adds a hostname of some fleets to the progress of their cluster.
-func (t *table) count(out *Progress, h *host, fleets []string) {
+// addToProgress counts one hostname in a cluster's progress. fleets lists the cluster's fleets that have the hostname.
+func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 	switch {
-	case h.recent != nil && !slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recent, f) }):
+	case h.recentFleets != nil &&
+		!slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) }):
 	case t.pending[h]:
 		out.Waiting++
 	case t.unread[h]:
 		out.Unread++
 	}
 	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {
-		return h.want.Gateways[f] != nil && t.gateways[f].drained == 100
+		return h.want.Gateways[f] != nil && t.gateways[f].drainedPercent == 100
 	}) {
 		out.Kept++
 	}
-	if h.dependsOn(fleets) || t.survivesDrain(h, fleets) {
+	if h.isServedOnlyBy(fleets) || t.keepsAddressIfDrained(h, fleets) {
 		out.OnlyHosts = append(out.OnlyHosts, h.name)
 	}
-	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready }) {
+	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == verdictNotReady }) {
 		out.Missing++
 	}
 	for _, f := range fleets {
-		if h.verdicts[f] == noAddress {
-			out.Unaddressed = min(cmp.Or(out.Unaddressed, f), f)
+		if h.verdicts[f] == verdictNoAddress {
+			out.FleetWithoutAddress = min(cmp.Or(out.FleetWithoutAddress, f), f)
 		}
 	}
 }
 
-// dependsOn reports whether a hostname is published, and no fleet but the given ones can take its clients.
-func (h *host) dependsOn(fleets []string) bool {
+// isServedOnlyBy reports whether a hostname is published, and only the given fleets can serve its clients.
+func (h *host) isServedOnlyBy(fleets []string) bool {
 	for fleet, v := range h.verdicts {
-		if (v == published || v == standby) && !slices.Contains(fleets, fleet) {
+		if (v == verdictPublished || v == verdictStandby) && !slices.Contains(fleets, fleet) {
 			return false
 		}
 	}
 	return len(h.published) > 0
 }
 
-// survivesDrain reports whether a hostname would keep an address of some fleets if they were drained completely.
-func (t *table) survivesDrain(h *host, fleets []string) bool {
-	all := t.candidates(h, h.claims())
+// keepsAddressIfDrained reports whether a hostname would keep an address of the given fleets even if they were
+// completely drained.
+func (t *table) keepsAddressIfDrained(h *host, fleets []string) bool {
+	all := t.candidates(h, h.routeSummaries())
 	for i, c := range all {
 		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)
 	}
-	chosen := decide(all, t.weighted)
+	chosen := decideAddresses(all, t.weighted)
 	return slices.ContainsFunc(fleets, func(f string) bool { return chosen[f] != nil })
 }

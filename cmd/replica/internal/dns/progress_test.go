@@ -37,7 +37,7 @@ func TestADrainWaitsOnlyForItsOwnRecords(t *testing.T) {
 	w.sites["prod-b"].addresses = nil
 	w.drain("prod-b", 0)
 	w.expect(www, ipA)
-	if got := w.Progress("prod-b"); got.Missing != 0 || got.Unaddressed != "prod-b/default/gw" {
+	if got := w.Progress("prod-b"); got.Missing != 0 || got.FleetWithoutAddress != "prod-b/default/gw" {
 		t.Errorf("back without a load balancer: %+v", got)
 	}
 }
@@ -47,12 +47,12 @@ func TestRecordsOutsideOfTheDomainsAreCounted(t *testing.T) {
 	w.expect(www, ipA+" "+ipB)
 	w.configure("example.org=prod-*")
 	w.expect(www, ipA+" "+ipB)
-	if a, other := w.Progress("prod-a"), w.Progress("prod-c"); a.Unlisted != 1 || other.Unlisted != 0 {
+	if a, other := w.Progress("prod-a"), w.Progress("prod-c"); a.Unmanaged != 1 || other.Unmanaged != 0 {
 		t.Errorf("under a leader with other domains: %+v, %+v", a, other)
 	}
 	w.store(www, nil)
 	w.expect(www, "")
-	if got := w.Progress("prod-a"); got.Unlisted != 0 {
+	if got := w.Progress("prod-a"); got.Unmanaged != 0 {
 		t.Errorf("after the object was deleted: %+v", got)
 	}
 }

@@ -2,8 +2,9 @@
 
 // Package dns publishes each hostname with the addresses of all clusters that serve it, through external-dns.
 //
-// An address enters on proof that it works, and leaves on proof that it should. Silence therefore changes nothing. The
-// function decide has these rules, and the DNSEndpoints carry its last results from one leader to the next.
+// An address is added only on evidence that it works, and removed only on evidence that it should go. A cluster that
+// stops responding therefore changes nothing. The function decideAddresses implements these rules, and the DNSEndpoints
+// carry its last results from one leader to the next.
 package dns
 
 import (
@@ -20,7 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A round writes at most writesPerRound objects at once, which makes at most 50 in a second.
+// A round writes at most writesPerRound DNSEndpoints concurrently, which limits the rate to 50 writes per second.
 const (
 	roundInterval  = 200 * time.Millisecond
 	writesPerRound = 10
@@ -30,7 +31,7 @@ const (
 // unreadTimeout is more than twice the default interval of external-dns.
 const unreadTimeout = 150 * time.Second
 
-// Client is what a Publisher needs of an *endpoint.Client.
+// Client is the subset of *endpoint.Client that a Publisher uses.
 type Client interface {
 	Follow(ctx context.Context, observe endpoint.Observer, report func(error))
 	Write(ctx context.Context, hostname string, o *endpoint.Object) error
@@ -41,33 +42,33 @@ type Publisher struct {
 	// Forward tells the writers of other replicas which routes and verdicts have changed. It may be nil.
 	Forward func(routes []record.Key, verdicts []Verdict)
 
-	settings Settings
-	source   source
-	restate  func(routes []record.Key)
-	log      *slog.Logger
-	inbox    inbox
-	summary  atomic.Pointer[Summary] // summary is nil unless Lead runs.
-	unheeded atomic.Bool             // unheeded means that external-dns has read nothing for unreadTimeout.
+	settings      Settings
+	source        source
+	queueStatuses func(routes []record.Key)
+	log           *slog.Logger
+	inbox         inbox
+	summary       atomic.Pointer[Summary] // summary is nil unless Lead runs.
+	readsStalled  atomic.Bool             // readsStalled means that external-dns has read nothing for unreadTimeout.
 
-	mu     sync.Mutex
-	table  *table                // table is nil unless Lead runs.
-	mirror map[[2]string]verdict // mirror has the leader's verdicts, by Verdict.Name and fleet.
+	mu               sync.Mutex
+	table            *table                // table is nil unless Lead runs.
+	mirroredVerdicts map[[2]string]verdict // the leader's verdicts, by Verdict.Name and fleet
 }
 
-// New returns a Publisher that reads the state of a Keeper, and tells it which conditions have changed.
+// New returns a Publisher that reads the replica's state through k, and tells k which route conditions have changed.
 func New(s Settings, k *statuses.Keeper, log *slog.Logger) *Publisher {
-	return &Publisher{settings: s, source: replicaSource{&k.State}, restate: k.Review, log: log,
+	return &Publisher{settings: s, source: replicaSource{&k.State}, queueStatuses: k.Review, log: log,
 		inbox: inbox{clusters: map[string]bool{}}}
 }
 
-// Touch notes that the objects of some records may have changed. It does not block.
+// Touch tells the Publisher that the given records may have changed. It does not block.
 func (p *Publisher) Touch(keys []record.Key) {
 	if p.settings.Enabled() {
-		p.inbox.touch(keys)
+		p.inbox.addRecords(keys)
 	}
 }
 
-// Lead writes DNSEndpoints until ctx is done. Without domains, it returns at once.
+// Lead writes DNSEndpoints until ctx is done. It returns at once if no domain is configured.
 func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error)) {
 	if !p.settings.Enabled() {
 		return
@@ -79,7 +80,7 @@ func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error)) {
 			p.run(ctx, client)
 			return
 		}
-		p.publish(Summary{Problem: unchanged(err)})
+		p.storeSummary(Summary{Problem: describeFailure(err)})
 	}
 }
 
@@ -91,10 +92,10 @@ func (p *Publisher) run(ctx context.Context, client Client) {
 	defer following.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	follow := func(ctx context.Context) { client.Follow(ctx, p.inbox.observe, p.inbox.report) }
+	follow := func(ctx context.Context) { client.Follow(ctx, p.inbox.addObjects, p.inbox.setReadError) }
 	following.Go(func() { contain.Keep(ctx, p.log, "following DNSEndpoints", follow) })
 	for loop.Pause(ctx, roundInterval) {
-		p.round(ctx, client, time.Now())
+		p.runRound(ctx, client, time.Now())
 	}
 }
 
@@ -102,21 +103,22 @@ func (p *Publisher) setTable(t *table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.table = t
-	if t != nil { // At the end of a term, the mirror may have the next leader's verdicts already.
-		p.mirror = nil
+	if t != nil { // Do not clear the mirror when a term ends: it may already hold the next leader's verdicts.
+		p.mirroredVerdicts = nil
 	}
 }
 
-// write is one change of an object.
-type write struct {
+// objectWrite is one write or deletion of a DNSEndpoint, with its result.
+type objectWrite struct {
 	hostname string
 	object   *endpoint.Object
 	err      error
 }
 
-// round reads what has changed, and writes some objects. It holds no lock while it waits for the API server.
-func (p *Publisher) round(ctx context.Context, client Client, now time.Time) {
-	writes := p.plan(now)
+// runRound reads the latest changes, and writes a batch of DNSEndpoints. It holds no lock while it waits for the API
+// server.
+func (p *Publisher) runRound(ctx context.Context, client Client, now time.Time) {
+	writes := p.planWrites(now)
 	var writing sync.WaitGroup
 	for _, w := range writes {
 		writing.Go(func() {
@@ -127,46 +129,46 @@ func (p *Publisher) round(ctx context.Context, client Client, now time.Time) {
 	}
 	writing.Wait()
 	if ctx.Err() == nil {
-		p.finish(writes, now)
+		p.finishRound(writes, now)
 	}
 }
 
-func (p *Publisher) plan(now time.Time) (out []*write) {
+func (p *Publisher) planWrites(now time.Time) (out []*objectWrite) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
 	t.refresh(now)
-	for _, h := range t.next(writesPerRound, now) {
-		t.evaluate(h) // An Envoy may have gone while the hostname waited.
+	for _, h := range t.takeDue(writesPerRound, now) {
+		t.evaluate(h) // An Envoy may have disconnected while the hostname was queued.
 		if t.pending[h] {
-			out = append(out, &write{hostname: h.name, object: h.want})
+			out = append(out, &objectWrite{hostname: h.name, object: h.want})
 		}
 	}
 	return out
 }
 
-func (p *Publisher) finish(writes []*write, now time.Time) {
+func (p *Publisher) finishRound(writes []*objectWrite, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
 	for _, w := range writes {
 		h := t.hosts[endpoint.Name(w.hostname)]
 		if w.err != nil {
-			t.failed[h], h.attempt = w.err, w
-			t.hold(h, now.Add(retryInterval))
+			t.failed[h], h.failedWrite = w.err, w
+			t.delayWrite(h, now.Add(retryInterval))
 			continue
 		}
 		t.writes++
-		h.object, h.attempt = w.object, nil
+		h.object, h.failedWrite = w.object, nil
 		t.evaluate(h)
 	}
-	if p.Forward != nil && len(t.rejudged) > 0 {
-		p.Forward(t.restated, t.rejudged)
+	if p.Forward != nil && len(t.changedVerdicts) > 0 {
+		p.Forward(t.changedRoutes, t.changedVerdicts)
 	}
-	if len(t.restated) > 0 {
-		p.restate(t.restated)
+	if len(t.changedRoutes) > 0 {
+		p.queueStatuses(t.changedRoutes)
 	}
-	t.restated, t.rejudged = nil, nil
-	p.unheeded.Store(len(t.unread) > 0 && now.Sub(t.heeded) > unreadTimeout)
-	p.publish(t.summarize())
+	t.changedRoutes, t.changedVerdicts = nil, nil
+	p.readsStalled.Store(len(t.unread) > 0 && now.Sub(t.lastExternalRead) > unreadTimeout)
+	p.storeSummary(t.summarize())
 }

@@ -50,18 +50,18 @@ func TestAStoppedClusterDoesNotReturn(t *testing.T) {
 	b.unreachable = true // It has lost power, so its streams seem to be open.
 	w.drain("prod-b", 0)
 	w.expect(www, ipA)
-	if got := w.Progress("prod-b"); !got.Doubted {
+	if got := w.Progress("prod-b"); !got.Unconfirmed {
 		t.Errorf("without its API server: %+v", got)
 	}
 	w.elect()
 	w.expect(www, ipA)
-	b.heard = false
+	b.hasEnvoy = false
 	w.run(10 * time.Minute)
 	w.expect(www, ipA)
-	if got := w.Progress("prod-b"); got.Missing != 1 || got.Doubted {
+	if got := w.Progress("prod-b"); got.Missing != 1 || got.Unconfirmed {
 		t.Errorf("%+v", got)
 	}
-	b.heard = true
+	b.hasEnvoy = true
 	w.expect(www, both)
 }
 
@@ -80,9 +80,9 @@ func TestWhatStays(t *testing.T) {
 		{"IPv6 without the route", ipA + " 2001:db8::1", ipB, false,
 			func(w *world) { w.commit(w.route("prod-a", "web")) }, ipB},
 		{"a drain beside a silent cluster", ipA, ipB, false,
-			func(w *world) { w.sites["prod-b"].heard = false; drainA(w) }, both},
+			func(w *world) { w.sites["prod-b"].hasEnvoy = false; drainA(w) }, both},
 		{"a drain of a silent cluster", ipA, ipB, false,
-			func(w *world) { w.sites["prod-a"].heard = false; drainA(w) }, ipB},
+			func(w *world) { w.sites["prod-a"].hasEnvoy = false; drainA(w) }, ipB},
 		{"a failure beside a drained cluster", ipA, ipB, false,
 			func(w *world) { drainA(w); w.expect(www, ipB); w.sites["prod-b"].down = true }, ipA},
 		{"a partial drain", ipA, ipB, false, func(w *world) { w.drain("prod-a", 30) }, both},
@@ -109,10 +109,10 @@ func TestWhatStays(t *testing.T) {
 			for w.everywhere(); w.targets(www) != nil; {
 				w.run(roundInterval)
 			}
-			w.sites["prod-a"].heard = false
+			w.sites["prod-a"].hasEnvoy = false
 			w.everywhere(www)
 		}, ""},
-		{"a deleted object", ipA, ipB, false, func(w *world) { w.sites["prod-a"].heard = false; w.store(www, nil) }, both},
+		{"a deleted object", ipA, ipB, false, func(w *world) { w.sites["prod-a"].hasEnvoy = false; w.store(www, nil) }, both},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, c.a, c.b)
@@ -125,7 +125,7 @@ func TestWhatStays(t *testing.T) {
 
 func TestTenSilentMinutesWriteNothing(t *testing.T) {
 	w := newWorld(t, ipA, ipB).everywhere(www)
-	w.sites["prod-a"].heard, w.sites["prod-a"].unreachable, w.writes = false, true, 0
+	w.sites["prod-a"].hasEnvoy, w.sites["prod-a"].unreachable, w.writes = false, true, 0
 	for range 10 {
 		w.elect()
 		w.expectCondition("prod-a", "Unknown Pending") // The status writer keeps the present one.
@@ -139,10 +139,10 @@ func TestTenSilentMinutesWriteNothing(t *testing.T) {
 
 func TestANewGroupKeepsWhatItDoesNotKnow(t *testing.T) {
 	old, w := newWorld(t, ipA, ipB).everywhere(www), newWorld(t, ipA)
-	w.stored, w.sites["prod-a"].complete = old.stored, false
+	w.stored, w.sites["prod-a"].routesComplete = old.stored, false
 	w.elect()
 	w.expect(www, both)
-	w.everywhere(www).sites["prod-a"].complete = true
+	w.everywhere(www).sites["prod-a"].routesComplete = true
 	w.expect(www, both)
 	if got := fmt.Sprint(w.Problems()); w.writes != 0 || !strings.Contains(got, "not members (prod-b)") {
 		t.Errorf("%d writes, and the problems %s", w.writes, got)

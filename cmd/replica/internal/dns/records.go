@@ -18,8 +18,8 @@ import (
 
 const typeA, typeAAAA, typeCNAME = "A", "AAAA", "CNAME"
 
-// typeOf returns the type of record for a result of usable.
-func typeOf(target string) string {
+// recordType returns the DNS record type for an address that usableAddresses has returned.
+func recordType(target string) string {
 	switch {
 	case strings.Contains(target, ":"):
 		return typeAAAA
@@ -29,30 +29,34 @@ func typeOf(target string) string {
 	return typeCNAME
 }
 
-// usable returns the addresses to which clients may be sent, in canonical form, sorted by type and value.
-func usable(addresses []string) (out []string) {
+// usableAddresses returns the addresses to which clients may be sent, in canonical form, sorted by type and value.
+func usableAddresses(addresses []string) (out []string) {
 	for _, a := range addresses {
 		ip, err := netip.ParseAddr(a)
-		switch name := canonical(a); {
+		switch name := canonicalName(a); {
 		case address.ReservedHost(a) != "":
 		case err == nil && ip.Zone() == "":
 			out = append(out, ip.Unmap().String())
-		case validName(name) && typeOf(name) == typeCNAME:
+		case validName(name) && recordType(name) == typeCNAME:
 			out = append(out, name)
 		}
 	}
-	slices.SortFunc(out, func(a, b string) int { return cmp.Or(cmp.Compare(typeOf(a), typeOf(b)), cmp.Compare(a, b)) })
+	slices.SortFunc(out, func(a, b string) int {
+		return cmp.Or(cmp.Compare(recordType(a), recordType(b)), cmp.Compare(a, b))
+	})
 	return slices.Compact(out)
 }
 
-// render returns the object for the addresses of a hostname. drained returns the percentage of a fleet's drain.
+// render builds the DNSEndpoint for a hostname and its addresses. drained returns the percentage by which a fleet is
+// drained.
 func (s *Settings) render(hostname string, gateways map[string][]string, drained func(string) int) *endpoint.Object {
 	out := &endpoint.Object{Hostname: hostname, Gateways: gateways}
 	for _, fleet := range slices.Sorted(maps.Keys(gateways)) {
 		for _, target := range gateways[fleet] {
-			r := endpoint.Record{Name: hostname, Type: typeOf(target), TTL: int64(s.ttl.Seconds())}
+			r := endpoint.Record{Name: hostname, Type: recordType(target), TTL: int64(s.ttl.Seconds())}
 			if s.weighted {
-				weight := cmp.Or(100-drained(fleet), 100) // A drained fleet is here only because it is needed.
+				// A fully drained fleet is published only if clients still need it, so it gets the full weight.
+				weight := cmp.Or(100-drained(fleet), 100)
 				r.Set = setIdentifier(fleet)
 				r.Properties = []endpoint.Property{{Name: "aws/weight", Value: strconv.Itoa(weight)}}
 			}
@@ -62,7 +66,7 @@ func (s *Settings) render(hostname string, gateways map[string][]string, drained
 	return out
 }
 
-// withTarget adds a target to the record that has the type and the set of r.
+// withTarget adds a target to the record that has the same type and set identifier as r. It appends r if there is none.
 func withTarget(all []endpoint.Record, r endpoint.Record, target string) []endpoint.Record {
 	i := slices.IndexFunc(all, func(o endpoint.Record) bool { return o.Type == r.Type && o.Set == r.Set })
 	if i < 0 {

@@ -14,9 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 )
 
-// Settings are the operator's choices. With the zero value, no DNSEndpoint is read or written.
+// Settings holds the operator's DNS configuration. With the zero value, no DNSEndpoint is read or written.
 type Settings struct {
-	domains  map[string][]string // domains has the patterns of the clusters that may publish each domain.
+	domains  map[string][]string // domains maps each domain to the name patterns of the clusters that may publish it.
 	ttl      time.Duration
 	weighted bool
 }
@@ -24,12 +24,12 @@ type Settings struct {
 // Enabled reports whether any domain is published.
 func (s *Settings) Enabled() bool { return len(s.domains) > 0 }
 
-// SetDomains reads entries of the form DOMAIN=CLUSTER-PATTERN. A domain may have several.
+// SetDomains parses entries of the form DOMAIN=CLUSTER-PATTERN. A domain may appear in several entries.
 func (s *Settings) SetDomains(entries []string) error {
 	s.domains = map[string][]string{}
 	for _, entry := range entries {
 		domain, pattern, ok := strings.Cut(strings.TrimSpace(entry), "=")
-		domain = canonical(domain)
+		domain = canonicalName(domain)
 		if !ok || !validName(domain) {
 			return fmt.Errorf("%q is not DOMAIN=CLUSTER-PATTERN: write example.com=prod-*, which includes all names "+
 				"below example.com, and repeat the domain for another pattern", entry)
@@ -42,7 +42,7 @@ func (s *Settings) SetDomains(entries []string) error {
 	return nil
 }
 
-// SetTTL reads the TTL of all records.
+// SetTTL parses and sets the TTL of all records.
 func (s *Settings) SetTTL(value string) error {
 	ttl, err := time.ParseDuration(value)
 	if err != nil || ttl < time.Second || ttl > 24*time.Hour || ttl%time.Second != 0 {
@@ -52,7 +52,7 @@ func (s *Settings) SetTTL(value string) error {
 	return nil
 }
 
-// SetWeights reads for which provider records have weights.
+// SetWeights sets the DNS provider for weighted records: "route53", or "none" for records without weights.
 func (s *Settings) SetWeights(provider string) error {
 	if provider != "none" && provider != "route53" {
 		return fmt.Errorf("%q is neither none nor route53", provider)
@@ -70,10 +70,10 @@ func (s *Settings) domainOf(hostname string) string {
 }
 
 // allows reports whether a cluster may publish a hostname. A wildcard answers for all names below it that have no
-// record (RFC 4592), so it also needs each domain that it covers.
+// record (RFC 4592), so the cluster must also be allowed to publish each configured domain below the wildcard.
 func (s *Settings) allows(cluster, hostname string) bool {
 	matches := func(pattern string) bool {
-		ok, _ := path.Match(pattern, cluster) // SetDomains has found the errors.
+		ok, _ := path.Match(pattern, cluster) // SetDomains has validated the pattern.
 		return ok
 	}
 	if suffix, wildcard := strings.CutPrefix(hostname, "*"); wildcard {
@@ -86,9 +86,9 @@ func (s *Settings) allows(cluster, hostname string) bool {
 	return slices.ContainsFunc(s.domains[s.domainOf(hostname)], matches)
 }
 
-func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+func canonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// validName reports whether DNS can hold a name. Kubernetes does not limit the length of its labels.
+// validName reports whether name is a valid DNS name. The Kubernetes check alone does not limit the length of labels.
 func validName(name string) bool {
 	return len(validation.IsDNS1123Subdomain(name)) == 0 && !hasLongLabel(name)
 }

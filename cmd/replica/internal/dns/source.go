@@ -16,51 +16,53 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// source is what a Publisher reads of the group.
+// source gives a Publisher read access to the group's state.
 type source interface {
-	objects() []record.Key
-	hosts(route record.Key) []assemble.DNSHost
-	recertified(owner record.Key, known string) (version string, routes []record.Key)
-	// served returns an index that includes all that the other methods have returned.
-	served() uint64
+	objectKeys() []record.Key
+	routeHosts(route record.Key) []assemble.DNSHost
+	certificateChanges(owner record.Key, known string) (version string, routes []record.Key)
+	// servedIndex returns a log index that covers everything that the other methods have returned so far.
+	servedIndex() uint64
 	fleet(name string) fleetState
-	// answered returns when the API server of a cluster has last answered, and asks it again. It does not block.
-	answered(cluster string) time.Time
+	// lastAPIResponse returns when a cluster's API server last responded, and starts a new probe. It does not block.
+	lastAPIResponse(cluster string) time.Time
 }
 
-// fleetState is what all hostnames of a Gateway depend on.
+// fleetState is the state of a Gateway on which all its hostnames depend.
 type fleetState struct {
 	health
-	addresses  []string
-	running    uint64 // running is the index up to which all its Envoys are known to run everything.
-	drainIndex uint64 // drainIndex is that of the last change of its cluster's drain.
+	addresses    []string
+	runningIndex uint64 // the log index up to which all the Gateway's Envoys are known to run everything
+	drainIndex   uint64 // the log index of the last change to the cluster's drain
 }
 
 type health struct {
-	member     bool // member means that the group has its cluster.
-	complete   bool // complete means that a route which the group lacks does not exist.
-	unassigned bool // unassigned means that its addresses are not known yet.
-	heard      bool // heard means that one of its Envoys is connected.
-	down       bool // down means that its cluster reports no ready Envoy, or is being removed.
-	drained    int  // drained is a percentage.
+	isMember         bool // The Gateway's cluster is a member of the group.
+	routesComplete   bool // The group knows all the Gateway's routes, so a missing route does not exist.
+	addressesUnknown bool // The Gateway's addresses are not known yet.
+	hasEnvoy         bool // At least one of the Gateway's Envoys is connected.
+	down             bool // The cluster reports no ready Envoy, or is being removed.
+	drainedPercent   int  // how far the cluster is drained, from 0 to 100
 }
 
-// replicaSource reads the state from which statuses are made too.
+// replicaSource implements source with the same state from which statuses are computed.
 type replicaSource struct{ *statuses.Reader }
 
-func (s replicaSource) objects() []record.Key { return s.Pipeline.Objects() }
+func (s replicaSource) objectKeys() []record.Key { return s.Pipeline.Objects() }
 
-func (s replicaSource) hosts(route record.Key) []assemble.DNSHost {
+func (s replicaSource) routeHosts(route record.Key) []assemble.DNSHost {
 	return s.Pipeline.Assembled().DNSHosts(route)
 }
 
-func (s replicaSource) recertified(owner record.Key, known string) (string, []record.Key) {
+func (s replicaSource) certificateChanges(owner record.Key, known string) (string, []record.Key) {
 	return s.Pipeline.Assembled().Recertified(owner, known)
 }
 
-func (s replicaSource) served() uint64 { return s.Pipeline.ServedIndex() }
+func (s replicaSource) servedIndex() uint64 { return s.Pipeline.ServedIndex() }
 
-func (s replicaSource) answered(cluster string) time.Time { return s.Registry.Answered(cluster) }
+func (s replicaSource) lastAPIResponse(cluster string) time.Time {
+	return s.Registry.LastAnswer(cluster)
+}
 
 func (s replicaSource) fleet(name string) (out fleetState) {
 	k := record.Key{Kind: record.KindGateway}
@@ -68,25 +70,28 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	cluster, stored := s.Store.Cluster(k.Cluster)
 	pods, _ := s.Store.Fleet(name)
 	opened := s.Registry.Get(k.Cluster) != nil
-	// At a lower level, as after the restore of an old backup, no record says that its Gateway takes part.
-	out.complete = s.Pipeline.IsFleetComplete(name) && s.Store.Level() >= format.Draining
+	// Below this format level, as after restoring an old backup, records do not say whether a Gateway takes part in
+	// DNS.
+	out.routesComplete = s.Pipeline.IsFleetComplete(name) && s.Store.Level() >= format.Draining
 	served, _ := s.Pipeline.Assembled().InEffect(name, k)
-	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining { // It is not compiled again yet.
-		out.complete = false
+	// The Gateway has not been recompiled yet.
+	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining {
+		out.routesComplete = false
 	}
-	out.member = stored || opened || s.Pipeline.IsComplete(k.Cluster)
+	out.isMember = stored || opened || s.Pipeline.IsComplete(k.Cluster)
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
-	out.drained, out.drainIndex = cluster.Drained, cluster.DrainIndex
-	out.running, out.heard = s.Progress.Running(name)
+	out.drainedPercent, out.drainIndex = cluster.Drained, cluster.DrainIndex
+	out.runningIndex, out.hasEnvoy = s.Progress.RunningIndex(name)
 	gateway, exists := s.Gateway(k)
 	reach := s.Addresses(k)
-	out.unassigned = !exists || reach.Unknown || !opened && !reach.Provisioned
+	out.addressesUnknown = !exists || reach.Unknown || !opened && !reach.Provisioned
 	shown := status.Gateway(gateway, reach, status.Convergence{}, metav1.Time{}, gatewayv1.GatewayStatus{})
 	for _, a := range shown.Addresses {
 		out.addresses = append(out.addresses, a.Value)
 	}
-	inside := usable(reach.ClusterIPs)
-	out.addresses = slices.DeleteFunc(usable(out.addresses), func(a string) bool { return slices.Contains(inside, a) })
+	inside := usableAddresses(reach.ClusterIPs)
+	out.addresses = slices.DeleteFunc(usableAddresses(out.addresses),
+		func(a string) bool { return slices.Contains(inside, a) })
 	return out
 }
 

@@ -27,7 +27,7 @@ func TestAGatewayOfAnEarlierLevelIsNotComplete(t *testing.T) {
 		if err := pipe.Await(t.Context(), c.DB.Applied()); err != nil {
 			t.Fatal(err)
 		}
-		if got := source.fleet(replicatest.Cluster + "/default/gw"); got.complete != complete {
+		if got := source.fleet(replicatest.Cluster + "/default/gw"); got.routesComplete != complete {
 			t.Errorf("%s: %+v", when, got)
 		}
 	}
@@ -36,7 +36,7 @@ func TestAGatewayOfAnEarlierLevelIsNotComplete(t *testing.T) {
 	for k, p := range replicatest.Compile(t, earlier, gatewayWith("true")) {
 		c.Propose(store.Op{Key: k, Content: new(p.Content())})
 	}
-	c.Swept()
+	c.FinishSweep()
 	expect("before the upgrade is finished", false)
 	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Draining}})
 	expect("before the Gateway is compiled again", false)

@@ -12,92 +12,99 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// settleTime is how long a hostname is left alone after it has lost a route, which another may be about to replace.
+// settleTime delays the next write for a hostname that has lost a route, because another route may be about to replace
+// the lost one.
 const settleTime = 2 * time.Second
 
 // streamTimeout is longer than the xDS server needs to notice a stream that broke silently.
 const streamTimeout = 45 * time.Second
 
-// table is what a leader knows of all hostnames. Its indexes lead from a change to the hostnames that it concerns.
+// table holds the leader's state for all hostnames. Its indexes map a change to the hostnames that the change affects.
 type table struct {
 	*Settings
 	source source
 	inbox  *inbox
 	now    time.Time // now is when the current round began.
 
-	listed       bool                // listed means that the objects have been read. Nothing is decided before.
-	hosts        map[string]*host    // hosts is keyed by the name of the object.
-	unlisted     map[string][]string // unlisted has the fleets in each object that is outside of the domains.
-	routes       map[record.Key][]*host
-	gateways     map[string]*gateway   // gateways is keyed by fleet.
-	certificates map[record.Key]string // certificates has the results of source.recertified.
-	dirty        map[*host]bool        // dirty has those that must be decided again.
-	restated     []record.Key          // restated lists the routes whose condition may have changed.
-	rejudged     []Verdict             // rejudged lists the verdicts that have changed in this round, in order.
+	// listed means that the DNSEndpoints have been listed. Nothing is decided until then.
+	listed bool
+	hosts  map[string]*host // hosts is keyed by the name of the DNSEndpoint.
+	// unmanagedObjects lists the fleets in each DNSEndpoint that is outside the configured domains.
+	unmanagedObjects map[string][]string
+	routes           map[record.Key][]*host
+	gateways         map[string]*gateway   // gateways is keyed by fleet.
+	certVersions     map[record.Key]string // the last versions that source.certificateChanges returned
+	dirty            map[*host]bool        // the hostnames that must be evaluated again
+	changedRoutes    []record.Key          // the routes whose DNS condition may have changed
+	changedVerdicts  []Verdict             // the verdicts that have changed in this round, in order
 	backlog
-	heeded time.Time // heeded is when external-dns last read an object, or had none to read.
+	lastExternalRead time.Time // lastExternalRead is when external-dns last read a DNSEndpoint, or had none to read.
 
-	decisions, writes int // These count the work of this leader.
+	decisions, writes int // These counters measure the work of this leader.
 }
 
-// host is one hostname.
+// host holds the state of one hostname.
 type host struct {
 	name   string
-	routes map[record.Key]use
-	// published is what a leader has last written, by fleet. Edits of the object do not change it.
+	routes map[record.Key]routeBinding
+	// published holds the addresses that a leader last wrote, by fleet. Manual edits of the DNSEndpoint do not change
+	// it.
 	published    map[string][]string
-	object, want *endpoint.Object   // These are the actual and the desired object, or nil for none.
-	attempt      *write             // attempt is the last write if it has failed. It may still have arrived.
+	object, want *endpoint.Object   // the actual and the desired DNSEndpoint, or nil if there is none
+	failedWrite  *objectWrite       // the last write, if it failed; the API server may still have applied it
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
-	gateways     []*gateway         // gateways lists those whose indexes have this hostname.
-	// recent lists the fleets of all versions from the last one that external-dns has read, nil = they are unknown.
-	recent []string
+	gateways     []*gateway         // the Gateways whose indexes include this hostname
+	// recentFleets lists the fleets in the last version of the DNSEndpoint that external-dns has read, and in all later
+	// versions. Nil means that the fleets are unknown.
+	recentFleets []string
 }
 
-// use is how a route has a hostname.
-type use struct {
-	listeners []assemble.DNSHost
-	since     uint64 // since is the index that Envoys must run to serve it.
+// routeBinding lists the listeners on which a route uses a hostname.
+type routeBinding struct {
+	listeners     []assemble.DNSHost
+	requiredIndex uint64 // the log index that Envoys must reach to serve the route
 }
 
 // gateway is a Gateway that has hostnames, or whose addresses are published.
 type gateway struct {
 	fleetState
-	hosts   map[*host]bool
-	waiting map[*host]uint64 // waiting has the index that its Envoys lack for each hostname.
-	// doubted is when its drain was seen to change. A cluster that was switched off just before still seems to have
-	// Envoys, so these count only once its API server has answered, or after streamTimeout.
-	doubted time.Time
+	hosts          map[*host]bool
+	awaitedIndexes map[*host]uint64 // for each hostname, the log index that the Envoys have yet to reach
+	// unconfirmedSince is when the leader saw the cluster's drain change. A cluster that was switched off just before
+	// still seems to have connected Envoys. The Envoys therefore count as ready only after the cluster's API server has
+	// responded, or after streamTimeout.
+	unconfirmedSince time.Time
 }
 
-// stranger reports whether the group lacks the cluster, and is not known to have removed it. A group that was restored
-// or installed anew must not withdraw the clusters that it has yet to learn of.
-func (g *gateway) stranger() bool { return !g.member && !g.complete }
+// inUnknownCluster reports whether the Gateway's cluster is neither a member nor known to have been removed. A restored
+// or reinstalled group must not withdraw the addresses of clusters that it does not know yet.
+func (g *gateway) inUnknownCluster() bool { return !g.isMember && !g.routesComplete }
 
 func newTable(s *Settings, from source, in *inbox) *table {
-	in.take()
-	in.touch(from.objects())
+	in.takeChanges()
+	in.addRecords(from.objectKeys())
 	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, routes: map[record.Key][]*host{},
-		gateways: map[string]*gateway{}, certificates: map[record.Key]string{}, dirty: map[*host]bool{},
-		unlisted: map[string][]string{}, backlog: newBacklog()}
+		gateways: map[string]*gateway{}, certVersions: map[record.Key]string{}, dirty: map[*host]bool{},
+		unmanagedObjects: map[string][]string{}, backlog: newBacklog()}
 }
 
-// refresh reads what has changed, and decides the hostnames that this concerns. Gateways are read before routes, so
-// that a cluster counts as complete only with all its routes.
+// refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes, so that a
+// cluster counts as complete only once all its routes have been read.
 func (t *table) refresh(now time.Time) {
 	t.now = now
 	if len(t.unread) == 0 {
-		t.heeded = now
+		t.lastExternalRead = now
 	}
 	for name, g := range t.gateways {
 		t.readGateway(name, g)
 	}
-	c := t.inbox.take()
+	c := t.inbox.takeChanges()
 	t.readObjects(c)
 	for k := range c.records {
 		t.readRecord(k)
 	}
-	if c.listed { // The objects may have named further Gateways, which were read after the changes were taken.
+	// The DNSEndpoints may name new Gateways. Those Gateways were read after the routes, so read the routes again.
+	if c.listed {
 		t.refresh(now)
 	}
 	if !t.listed {
@@ -113,7 +120,7 @@ func (t *table) refresh(now time.Time) {
 func (t *table) gateway(fleet string) *gateway {
 	g := t.gateways[fleet]
 	if g == nil {
-		g = &gateway{hosts: map[*host]bool{}, waiting: map[*host]uint64{}}
+		g = &gateway{hosts: map[*host]bool{}, awaitedIndexes: map[*host]uint64{}}
 		t.gateways[fleet] = g
 		t.readGateway(fleet, g)
 	}
@@ -123,23 +130,24 @@ func (t *table) gateway(fleet string) *gateway {
 func (t *table) readGateway(fleet string, g *gateway) {
 	before := g.fleetState
 	g.fleetState = t.source.fleet(fleet)
-	if !g.member && t.inbox.wasMember(clusterOf(fleet)) {
-		g.complete, g.down = true, true
+	if !g.isMember && t.inbox.wasMember(clusterOf(fleet)) {
+		g.routesComplete, g.down = true, true
 	}
 	if g.drainIndex != before.drainIndex {
-		g.doubted = t.now
+		g.unconfirmedSince = t.now
 	}
-	if t.now.Sub(g.doubted) < streamTimeout && t.source.answered(clusterOf(fleet)).Before(g.doubted) {
-		g.running = 0
+	if t.now.Sub(g.unconfirmedSince) < streamTimeout &&
+		t.source.lastAPIResponse(clusterOf(fleet)).Before(g.unconfirmedSince) {
+		g.runningIndex = 0
 	} else {
-		g.doubted = time.Time{}
+		g.unconfirmedSince = time.Time{}
 	}
 	switch {
 	case g.health != before.health || !slices.Equal(g.addresses, before.addresses):
 		maps.Copy(t.dirty, g.hosts)
-	case g.running > before.running:
-		for h, index := range g.waiting {
-			if index <= g.running {
+	case g.runningIndex > before.runningIndex:
+		for h, index := range g.awaitedIndexes {
+			if index <= g.runningIndex {
 				t.dirty[h] = true
 			}
 		}
@@ -150,7 +158,7 @@ func (t *table) readGateway(fleet string, g *gateway) {
 func (t *table) host(hostname string) *host {
 	name := endpoint.Name(hostname)
 	if t.hosts[name] == nil {
-		t.hosts[name] = &host{name: hostname, routes: map[record.Key]use{}}
+		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{}}
 	}
 	t.dirty[t.hosts[name]] = true
 	return t.hosts[name]
@@ -158,7 +166,7 @@ func (t *table) host(hostname string) *host {
 
 func (t *table) readObjects(c changes) {
 	if c.listed {
-		clear(t.unlisted)
+		clear(t.unmanagedObjects)
 		for name := range t.hosts {
 			if c.objects[name] == nil {
 				c.objects[name] = nil
@@ -171,38 +179,38 @@ func (t *table) readObjects(c changes) {
 	t.listed = t.listed || c.listed
 }
 
-// readObject ignores copies, and only notes objects outside of the domains, which a leader with other settings may have
-// written.
+// readObject applies a change of a DNSEndpoint. It ignores copies under another name. A DNSEndpoint outside the
+// configured domains is only recorded as unmanaged, since a leader with other settings may have written it.
 func (t *table) readObject(name string, o *endpoint.Object) {
 	h := t.hosts[name]
 	if h == nil && (o == nil || endpoint.Name(o.Hostname) != name) {
-		delete(t.unlisted, name)
+		delete(t.unmanagedObjects, name)
 		return
 	}
 	if h == nil && t.domainOf(o.Hostname) == "" {
-		t.unlisted[name] = slices.Collect(maps.Keys(o.Gateways))
+		t.unmanagedObjects[name] = slices.Collect(maps.Keys(o.Gateways))
 		return
 	}
 	if h == nil {
 		h = t.host(o.Hostname)
 	}
 	if o != nil && o.Read && t.unread[h] {
-		t.heeded = t.now
+		t.lastExternalRead = t.now
 	}
 	h.object, t.dirty[h] = o, true
 	switch {
-	case h.attempt != nil && same(o, h.attempt.object):
-		h.published, h.attempt = nil, nil
+	case h.failedWrite != nil && sameObject(o, h.failedWrite.object):
+		h.published, h.failedWrite = nil, nil
 		if o != nil {
 			h.published = o.Gateways
 		}
-	case o == nil: // Deleting an object is how an operator gives up on a cluster that the group does not know.
+	case o == nil: // An operator deletes a DNSEndpoint to withdraw a cluster that the group does not know.
 		h.published = maps.Clone(h.published)
-		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).stranger() })
+		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).inUnknownCluster() })
 	case !t.listed:
 		h.published = map[string][]string{}
 		for fleet, addresses := range o.Gateways {
-			h.published[fleet] = usable(addresses)
+			h.published[fleet] = usableAddresses(addresses)
 			t.gateway(fleet)
 		}
 	}
@@ -213,10 +221,10 @@ func (t *table) readRecord(k record.Key) {
 	case record.KindRoute:
 		t.readRoute(k)
 	case record.KindGateway, record.KindListenerSet:
-		version, routes := t.source.recertified(k, t.certificates[k])
-		t.certificates[k] = version
+		version, routes := t.source.certificateChanges(k, t.certVersions[k])
+		t.certVersions[k] = version
 		if version == "" {
-			delete(t.certificates, k)
+			delete(t.certVersions, k)
 		}
 		for _, route := range routes {
 			t.readRoute(route)
@@ -226,8 +234,8 @@ func (t *table) readRecord(k record.Key) {
 
 func (t *table) readRoute(k record.Key) {
 	next := map[*host][]assemble.DNSHost{}
-	for _, l := range t.source.hosts(k) {
-		if t.refusal(k.Cluster, l.Name) == (verdict{}) {
+	for _, l := range t.source.routeHosts(k) {
+		if t.checkHostname(k.Cluster, l.Name) == (verdict{}) {
 			h := t.host(l.Name)
 			next[h] = append(next[h], l)
 		}
@@ -236,14 +244,14 @@ func (t *table) readRoute(k record.Key) {
 		if next[h] == nil {
 			delete(h.routes, k)
 			t.dirty[h] = true
-			t.hold(h, t.now.Add(settleTime))
+			t.delayWrite(h, t.now.Add(settleTime))
 		}
 	}
 	delete(t.routes, k)
 	for h, listeners := range next {
 		t.routes[k] = append(t.routes[k], h)
 		if !slices.Equal(h.routes[k].listeners, listeners) {
-			h.routes[k] = use{listeners, t.source.served()}
+			h.routes[k] = routeBinding{listeners, t.source.servedIndex()}
 		}
 	}
 }

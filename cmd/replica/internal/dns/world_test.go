@@ -67,14 +67,14 @@ func newWorld(t *testing.T, addresses ...string) *world {
 		hashes: map[record.Key]string{},
 		state:  assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Publisher = &Publisher{source: w, log: slog.New(slog.DiscardHandler), inbox: inbox{clusters: map[string]bool{}},
-		settings: Settings{ttl: time.Minute}, restate: func(keys []record.Key) { w.told = append(w.told, keys...) }}
+		settings: Settings{ttl: time.Minute}, queueStatuses: func(keys []record.Key) { w.told = append(w.told, keys...) }}
 	w.mirrorVerdicts()
 	w.model = record.Route{Object: record.Object{Kind: "HTTPRoute", Namespace: "default"},
 		Parents: []record.Parent{{Group: "gateway.networking.k8s.io", Kind: "Gateway", Namespace: "default", Name: "gw"}}}
 	for i, list := range addresses {
 		cluster := "prod-" + string(rune('a'+i))
-		w.sites[cluster] = &site{fleetState: fleetState{addresses: usable(strings.Fields(list)),
-			health: health{member: true, complete: true, heard: true}}}
+		w.sites[cluster] = &site{fleetState: fleetState{addresses: usableAddresses(strings.Fields(list)),
+			health: health{isMember: true, routesComplete: true, hasEnvoy: true}}}
 		w.put(cluster, gatewayWith("true"))
 	}
 	w.configure("example.com=prod-*,shop.example.com=prod-a")
@@ -88,9 +88,9 @@ func (w *world) mirrorVerdicts() {
 	w.Forward = func(_ []record.Key, verdicts []Verdict) { writer.Mirror(verdicts) }
 	w.t.Cleanup(func() {
 		writer.settings = w.settings
-		for _, k := range w.objects() {
-			for _, h := range w.hosts(k) {
-				if got, want := writer.verdict(k.Cluster, h), w.verdict(k.Cluster, h); got != want && want != undecided {
+		for _, k := range w.objectKeys() {
+			for _, h := range w.routeHosts(k) {
+				if got, want := writer.verdictFor(k.Cluster, h), w.verdictFor(k.Cluster, h); got != want && want != verdictUndecided {
 					w.t.Errorf("a writer finds %v for %s of %s, and the leader %v", got, h.Name, h.Fleet, want)
 				}
 			}
@@ -98,19 +98,19 @@ func (w *world) mirrorVerdicts() {
 	})
 }
 
-func (w *world) objects() []record.Key { return w.state.Objects() }
-func (w *world) served() uint64        { return w.index }
+func (w *world) objectKeys() []record.Key { return w.state.Objects() }
+func (w *world) servedIndex() uint64      { return w.index }
 
-func (w *world) hosts(k record.Key) []assemble.DNSHost {
+func (w *world) routeHosts(k record.Key) []assemble.DNSHost {
 	w.reads++
 	return w.state.DNSHosts(k)
 }
 
-func (w *world) recertified(k record.Key, known string) (string, []record.Key) {
+func (w *world) certificateChanges(k record.Key, known string) (string, []record.Key) {
 	return w.state.Recertified(k, known)
 }
 
-func (w *world) answered(cluster string) time.Time {
+func (w *world) lastAPIResponse(cluster string) time.Time {
 	if w.sites[cluster].unreachable {
 		return time.Time{}
 	}
@@ -121,11 +121,11 @@ func (w *world) fleet(name string) fleetState {
 	s := w.sites[clusterOf(name)]
 	switch {
 	case s == nil:
-		return fleetState{health: health{unassigned: true}}
-	case !s.heard:
-		s.running = 0
+		return fleetState{health: health{addressesUnknown: true}}
+	case !s.hasEnvoy:
+		s.runningIndex = 0
 	case !s.lags:
-		s.running = w.index
+		s.runningIndex = w.index
 	}
 	return s.fleetState
 }
@@ -149,7 +149,7 @@ func (w *world) Write(_ context.Context, hostname string, o *endpoint.Object) er
 
 func (w *world) store(hostname string, o *endpoint.Object) {
 	w.stored[endpoint.Name(hostname)] = o
-	w.inbox.observe(map[string]*endpoint.Object{endpoint.Name(hostname): o}, false)
+	w.inbox.addObjects(map[string]*endpoint.Object{endpoint.Name(hostname): o}, false)
 }
 
 // configure elects a leader with other domains.
@@ -162,13 +162,13 @@ func (w *world) configure(domains string) {
 
 func (w *world) elect() {
 	w.setTable(newTable(&w.settings, w, &w.inbox))
-	w.Follow(w.t.Context(), w.inbox.observe, nil)
+	w.Follow(w.t.Context(), w.inbox.addObjects, nil)
 }
 
 func (w *world) run(d time.Duration) {
 	for range d / roundInterval {
 		w.now = w.now.Add(roundInterval)
-		w.round(w.t.Context(), w, w.now)
+		w.runRound(w.t.Context(), w, w.now)
 	}
 }
 
@@ -201,7 +201,7 @@ func (w *world) route(cluster, name string, hostnames ...string) assemble.Change
 	out, r := assemble.Change{Key: routeKey(cluster, name)}, w.model
 	r.Object.Name, r.Object.Generation, r.Hostnames = name, int64(w.index), hostnames
 	if len(hostnames) > 0 {
-		p := translate.Put{Key: out.Key, Payload: replicatest.Encoded(w.t, r).Payload}
+		p := translate.Put{Key: out.Key, Payload: replicatest.EncodeContent(w.t, r).Payload}
 		out.Cur = &assemble.Content{Content: p.Content(), Index: w.index + 1}
 	}
 	return out
@@ -218,7 +218,7 @@ func (w *world) everywhere(hostnames ...string) *world {
 
 func (w *world) drain(cluster string, percent int) {
 	w.commit()
-	w.sites[cluster].drained, w.sites[cluster].drainIndex = percent, w.index
+	w.sites[cluster].drainedPercent, w.sites[cluster].drainIndex = percent, w.index
 }
 
 // targets returns the published addresses of a hostname, each with its weight if it has one.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package drains answers an operator who drains a member cluster: what the drain cannot move, and how far it has come.
+// Package drains handles an operator's requests to drain a member cluster. It reports the traffic that the drain cannot
+// move, and the drain's progress.
 package drains
 
 import (
@@ -20,13 +21,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The calls that the leader answers.
+// The leader answers these calls.
 const (
 	DrainCall    call.Call[api.ClusterDrainRequest, api.DrainResult] = "drain-cluster"
 	ProgressCall call.Call[api.ClusterRequest, api.DrainProgress]    = "drain-progress"
 )
 
-// Calls answers the calls about drains.
+// Calls handles the calls that start a drain and report its progress.
 type Calls struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -34,13 +35,13 @@ type Calls struct {
 	Set func(ctx context.Context, cluster string, percent int) error
 	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
 	Converged func(fleet string, index uint64, part record.Key) status.Convergence
-	// Lagging returns how many are connected, and have not.
+	// Lagging returns how many proxies of a fleet are connected, but have not ACKed everything up to an index.
 	Lagging func(fleet string, index uint64) int
 	// HasReports reports whether every live replica has reported its proxies.
 	HasReports func() bool
 	// Totals returns the counters of each fleet, as rates.Meter.Totals does.
 	Totals func(ctx context.Context, fleets []string, cluster string) []rates.Totals
-	// DNS returns how far the DNSEndpoints of a cluster's hostnames have come.
+	// DNS returns how far the DNSEndpoints of a cluster's hostnames reflect its drain.
 	DNS func(cluster string) dns.Progress
 }
 
@@ -56,16 +57,16 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 		return out, err
 	}
 	records := c.DNS(q.Cluster)
-	out.Unknown = c.unknown(q.Cluster, records)
+	out.Unknown = c.unknownReasons(q.Cluster, records)
 	out.OnlyHosts, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
 	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
 		if records.Problem == "" {
 			return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
-				pending(records, q.Percent))
+				pendingReason(records, q.Percent))
 		}
 		out.Unknown = append(out.Unknown, "the leader cannot read the DNSEndpoints, so "+records.Problem)
 	}
-	// The route of another cluster counts only if DNS has that cluster's address.
+	// A route in another cluster can take over only if DNS has that cluster's address.
 	out.OnlyHosts = union(out.OnlyHosts, records.OnlyHosts)
 	return out, nil
 }
@@ -73,13 +74,14 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainProgress, error) {
 	entry, _ := c.Store.Cluster(q.Cluster)
 	out := api.DrainProgress{Percent: entry.Drained, Early: !c.HasReports(), Shares: map[int]api.DrainShare{}}
-	if err := c.Pipeline.Await(ctx, entry.DrainIndex); err != nil { // before that, no fleet has anything to ACK
+	// Fleets have nothing to ACK before the drain is served.
+	if err := c.Pipeline.Await(ctx, entry.DrainIndex); err != nil {
 		return out, err
 	}
 	state, records := c.Pipeline.Assembled(), c.DNS(q.Cluster)
-	out.Unknown = c.unknown(q.Cluster, records)
+	out.Unknown = c.unknownReasons(q.Cluster, records)
 	if len(records.Fleets) > 0 || records.Enabled && !records.Known {
-		out.DNS = &api.DrainDNS{Pending: pending(records, entry.Drained), Kept: records.Kept,
+		out.DNS = &api.DrainDNS{Pending: pendingReason(records, entry.Drained), Kept: records.Kept,
 			TTLSeconds: int(records.TTL.Seconds())}
 	}
 	fleets := union(state.Importers(q.Cluster), records.Fleets)
@@ -91,35 +93,37 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		out.Early = out.Early || proxies.Early
 		// A pod that is leaving one fleet must not stand in for a silent proxy of another.
 		out.Counting += min(totals.Proxies, proxies.Counted)
-		addSent(&out, totals, state.SharesOf(q.Cluster, fleets[i]))
+		addRequestCounts(&out, totals, state.SharesOf(q.Cluster, fleets[i]))
 		if slices.Contains(records.Fleets, fleets[i]) {
 			out.DNS.Served += totals.Served
 			if fleet, _ := c.Store.Fleet(fleets[i]); !fleet.Provisioned && proxies.Counted == 0 {
-				out.Proxies.Total++ // Envoys that others run may serve without being connected.
+				// Envoys that Fleetgate does not provision may serve traffic without being connected.
+				out.Proxies.Total++
 			}
 		}
 	}
 	return out, nil
 }
 
-// unknown returns why the leader may not see all that sends requests to a cluster. Callers must read the assembled
-// state afterwards, so that it has all records of the clusters that are not named.
-func (c Calls) unknown(cluster string, records dns.Progress) (out []string) {
-	if unread := serving.Unread(c.Store, c.Pipeline.IsComplete); len(unread) > 0 {
+// unknownReasons returns the reasons why the leader may miss some sources of a cluster's requests. Callers must read
+// the assembled state after this call, so that the state has all records of every cluster that is not reported as
+// unread.
+func (c Calls) unknownReasons(cluster string, records dns.Progress) (out []string) {
+	if unread := serving.IncompleteClusters(c.Store, c.Pipeline.IsComplete); len(unread) > 0 {
 		out = append(out, "these clusters have not been read: "+strings.Join(unread, ", "))
 	}
 	switch {
-	case records.Unlisted > 0:
+	case records.Unmanaged > 0:
 		out = append(out, fmt.Sprintf("the leader's --dns-domains lacks %d hostnames that have its address",
-			records.Unlisted))
-	case !records.Enabled && c.asksForDNS(cluster):
+			records.Unmanaged))
+	case !records.Enabled && c.hasDNSGateway(cluster):
 		out = append(out, "its Gateways take part in DNS, but the leader has no --dns-domains")
 	}
 	return out
 }
 
-// asksForDNS reports whether a Gateway of a cluster takes part in DNS.
-func (c Calls) asksForDNS(cluster string) bool {
+// hasDNSGateway reports whether any Gateway of a cluster takes part in DNS.
+func (c Calls) hasDNSGateway(cluster string) bool {
 	return slices.ContainsFunc(c.Pipeline.Gateways(), func(k record.Key) bool {
 		served, _ := c.Pipeline.Assembled().InEffect(record.FleetName(k.Cluster, k.Namespace, k.Name), k)
 		g, ok := served.Value.(*record.Gateway)
@@ -131,8 +135,9 @@ func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-// addSent adds the requests of one fleet. shares has the percentage that the drained cluster should get of each import.
-func addSent(to *api.DrainProgress, totals rates.Totals, shares map[string]int) {
+// addRequestCounts adds one fleet's request counts to the progress. shares maps each imported Service to the percentage
+// of its requests that the drained cluster should get.
+func addRequestCounts(to *api.DrainProgress, totals rates.Totals, shares map[string]int) {
 	for name, percent := range shares {
 		sent, sum := totals.Sent[name], to.Shares[percent]
 		to.Shares[percent] = api.DrainShare{Requests: sum.Requests + sent.Requests, Arrived: sum.Arrived + sent.Arrived}
@@ -141,8 +146,9 @@ func addSent(to *api.DrainProgress, totals rates.Totals, shares map[string]int) 
 	}
 }
 
-// pending returns what the records of a cluster that is drained by a percentage still wait for, or "".
-func pending(p dns.Progress, percent int) string {
+// pendingReason returns why the DNS records do not yet reflect a cluster's drain of the given percentage, or "" if they
+// do.
+func pendingReason(p dns.Progress, percent int) string {
 	switch {
 	case p.Problem != "" && (!p.Known || p.Waiting > 0):
 		return p.Problem
@@ -150,12 +156,12 @@ func pending(p dns.Progress, percent int) string {
 		return "the leader has not read the DNSEndpoints yet"
 	case p.Waiting > 0:
 		return fmt.Sprintf("the leader has yet to write %d of its hostnames", p.Waiting)
-	case p.Missing > 0 && percent == 0 && p.Doubted:
+	case p.Missing > 0 && percent == 0 && p.Unconfirmed:
 		return "its API server has not answered since the drain ended"
 	case p.Missing > 0 && percent == 0:
 		return fmt.Sprintf("its Envoys are not ready for %d of its hostnames", p.Missing)
-	case p.Unaddressed != "" && percent == 0:
-		return "Gateway " + p.Unaddressed + " has no address that may be published"
+	case p.FleetWithoutAddress != "" && percent == 0:
+		return "Gateway " + p.FleetWithoutAddress + " has no address that may be published"
 	case p.Unread > 0:
 		return fmt.Sprintf("external-dns has yet to read %d of its hostnames", p.Unread)
 	}

@@ -27,12 +27,12 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		"not written":                  {dns.Progress{Known: true, Waiting: 1}, true, true},
 		"not read":                     {dns.Progress{Known: true, Unread: 1}, true, true},
 		"its Envoys are not ready":     {dns.Progress{Known: true, Missing: 1}, false, true},
-		"its API server is silent":     {dns.Progress{Known: true, Missing: 1, Doubted: true}, false, true},
-		"no load balancer":             {dns.Progress{Known: true, Unaddressed: "a/ns/gw"}, false, true},
+		"its API server is silent":     {dns.Progress{Known: true, Missing: 1, Unconfirmed: true}, false, true},
+		"no load balancer":             {dns.Progress{Known: true, FleetWithoutAddress: "a/ns/gw"}, false, true},
 		"a last address":               {dns.Progress{Known: true, Kept: 1}, false, false},
 		"a problem of another cluster": {dns.Progress{Known: true, Problem: "refused"}, false, false},
 	} {
-		drain, undo := pending(c.records, 100), pending(c.records, 0)
+		drain, undo := pendingReason(c.records, 100), pendingReason(c.records, 0)
 		if (drain != "") != c.drain || (undo != "") != c.undo {
 			t.Errorf("%s: a drain waits for %q, and its end for %q", name, drain, undo)
 		}
@@ -66,10 +66,10 @@ func TestUnknownIsNotAbsent(t *testing.T) {
 	c.Put(strings.Replace(replicatest.GatewayWith("80"), "name: gw,",
 		`name: gw, annotations: {fleetgate.io/dns: "true"},`, 1))
 	expect("other", "these clusters have not been read: dev")
-	c.Swept()
+	c.FinishSweep()
 	expect("other", "")
 	expect("dev", "its Gateways take part in DNS, but the leader has no --dns-domains")
-	records = dns.Progress{Enabled: true, Known: true, Unlisted: 2}
+	records = dns.Progress{Enabled: true, Known: true, Unmanaged: 2}
 	expect("dev", "the leader's --dns-domains lacks 2 hostnames that have its address")
 	records = dns.Progress{Enabled: true, Known: true, Fleets: []string{"dev/default/gw"}}
 	if got := expect("dev", ""); got.Proxies != (api.Count{Total: 1}) {

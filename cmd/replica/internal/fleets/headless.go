@@ -10,19 +10,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// SelectPods finds the pods that XBackends select, in the clusters to which this replica writes.
-// For a directory there are no pods to find: its author writes the EndpointSlices.
+// SelectPods finds the pods that XBackends select, in the clusters whose writer is this replica. It skips a cluster
+// that is a directory of manifests, because the author of the manifests writes the EndpointSlices.
 func (m *Manager) SelectPods(ctx context.Context) {
-	m.eachWritten(ctx, func(ctx context.Context, c *registry.Cluster) {
+	m.runAsWriter(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			return
 		}
 		k := xbackend.NewController(xbackend.Config{
 			Cluster: c.Infrastructure, Log: m.Log.With("cluster", c.Name),
 			Wanted: func(namespace, xbackend string) (*xbackend.Selection, bool) {
-				return m.selection(c.Name, namespace, xbackend)
+				return m.podSelection(c.Name, namespace, xbackend)
 			},
-			All:  func() [][2]string { return m.selectionsOf(c.Name) },
+			All:  func() [][2]string { return m.xbackendsOf(c.Name) },
 			Tell: func(s xbackend.Selection, problem string) { m.notifySelection(c.Name, s, problem) },
 		})
 		c.Backends.Store(k)
@@ -33,7 +33,7 @@ func (m *Manager) SelectPods(ctx context.Context) {
 	})
 }
 
-func (m *Manager) selectionsOf(cluster string) [][2]string {
+func (m *Manager) xbackendsOf(cluster string) [][2]string {
 	var out [][2]string
 	for _, k := range m.Pipeline.ObjectsIn(cluster) {
 		if kind, namespace, name := translate.ObjectOf(k); kind == "XBackend" {
@@ -43,7 +43,7 @@ func (m *Manager) selectionsOf(cluster string) [][2]string {
 	return out
 }
 
-func (m *Manager) selection(cluster, namespace, name string) (*xbackend.Selection, bool) {
+func (m *Manager) podSelection(cluster, namespace, name string) (*xbackend.Selection, bool) {
 	s, known := m.Pipeline.Selection(record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindPolicy,
 		Name: record.Join(xbackend.OwnerKind, name)})
 	if s == nil {
@@ -53,8 +53,8 @@ func (m *Manager) selection(cluster, namespace, name string) (*xbackend.Selectio
 		Port: s.Pods.Port}, known
 }
 
-// notifySelection emits an event on an XBackend when its pods cannot be found, and when they can be found again. The
-// status does not show that, since it covers only the XBackend's own content.
+// notifySelection emits an event on an XBackend when its pods cannot be found, and when they are found again. The
+// XBackend's status does not show this, since the status covers only the object's own content.
 func (m *Manager) notifySelection(cluster string, s xbackend.Selection, problem string) {
 	to, ok := m.Registry.Source(cluster).(member.Notifier)
 	if !ok {

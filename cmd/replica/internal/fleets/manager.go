@@ -1,6 +1,6 @@
-// Package fleets runs the Envoys of Gateways in member clusters. The Manager of a cluster's writer provisions them, and
-// that of the leader orders the rollout of new images. On every replica, Pods authenticates their pods, and disconnects
-// those that were deleted.
+// Package fleets runs the Envoys of Gateways in member clusters. The Manager on a cluster's writer provisions the
+// Envoys, and the Manager on the leader coordinates the rollout of new images. On every replica, Pods authenticates
+// Envoy pods, and disconnects the proxies of deleted pods.
 package fleets
 
 import (
@@ -27,26 +27,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Objects is what a Manager needs of a *shard.Manager: the objects of member clusters that this replica has read.
+// Objects is the subset of *shard.Manager that a Manager uses. It provides the objects that this replica has read from
+// member clusters.
 type Objects interface {
 	Synced(cluster string) bool
 	Object(cluster, kind, namespace, name string) *event.Compact
 }
 
-// Statuses is what a Manager needs of a *statuses.Keeper.
+// Statuses is the subset of *statuses.Keeper that a Manager uses.
 type Statuses interface {
 	Touch([]record.Key)
 	TouchFleet(cluster, namespace, name string)
 	LastCrash(fleet, pod string) string
 }
 
-// Writer is what a Manager needs of a *writers.Local.
+// Writer is the subset of *writers.Local that a Manager uses.
 type Writer interface {
 	While(ctx context.Context, cluster string, task func(context.Context))
 	CommitFleet(context.Context, store.Fleet) error
 }
 
-// A Manager holds the tasks that write to member clusters for Envoys and their backends.
+// A Manager runs the tasks that write the Kubernetes objects for Envoys and their backends to member clusters.
 type Manager struct {
 	Image           string // Image is the image of provisioned Envoys.
 	PullSecrets     []string
@@ -70,14 +71,15 @@ type Manager struct {
 	rollout atomic.Pointer[envoyRollout] // rollout is nil unless this replica leads.
 }
 
-// eachWritten runs a task for each member cluster while this replica is its writer, until ctx is done.
-func (m *Manager) eachWritten(ctx context.Context, task func(context.Context, *registry.Cluster)) {
+// runAsWriter runs a task for each member cluster while this replica is the cluster's writer, until ctx is done.
+func (m *Manager) runAsWriter(ctx context.Context, task func(context.Context, *registry.Cluster)) {
 	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
 		m.Writer.While(ctx, c.Name, func(ctx context.Context) { task(ctx, c) })
 	})
 }
 
-// Provision reconciles the fleets of the member clusters that have an API server, while this replica writes to them.
+// Provision reconciles the fleets of each member cluster that has an API server, while this replica is the cluster's
+// writer.
 func (m *Manager) Provision(ctx context.Context, authority []byte) {
 	wake := make(chan struct{}, 1)
 	var running sync.WaitGroup
@@ -85,13 +87,13 @@ func (m *Manager) Provision(ctx context.Context, authority []byte) {
 	running.Go(func() {
 		contain.Keep(ctx, m.Log, "reporting rollouts", func(ctx context.Context) { m.wakeLeader(ctx, wake) })
 	})
-	m.eachWritten(ctx, func(ctx context.Context, c *registry.Cluster) {
+	m.runAsWriter(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			m.forgetFleets(ctx, c.Name)
 			return
 		}
-		p := m.provisionerOf(c, authority)
-		p.Rollout = leadersRollout{wake: wake, replan: func() { m.askForTurn(ctx, c.Name) }}
+		p := m.newProvisioner(c, authority)
+		p.Rollout = rolloutClient{wake: wake, replan: func() { m.requestReplan(ctx, c.Name) }}
 		c.Provisioner.Store(p)
 		defer c.Provisioner.Store(nil)
 		if err := p.Run(ctx); err != nil && ctx.Err() == nil {
@@ -113,16 +115,16 @@ func (m *Manager) forgetFleets(ctx context.Context, cluster string) {
 	}
 }
 
-func (m *Manager) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Provisioner {
+func (m *Manager) newProvisioner(c *registry.Cluster, authority []byte) *fleet.Provisioner {
 	return fleet.NewProvisioner(fleet.Config{
 		Cluster: c.Infrastructure, Log: m.Log.With("cluster", c.Name),
 		Install: fleet.Install{Image: m.Image, XDS: c.XDS, Certificates: c.Certificates,
-			ServerName: pki.ServerName, Authority: c.Trusted(authority), PullSecrets: m.PullSecrets},
+			ServerName: pki.ServerName, Authority: c.TrustedCAs(authority), PullSecrets: m.PullSecrets},
 		Decide: func(namespace, gateway string) (fleet.Gateway, fleet.Decision) {
 			if !c.RunsFleets(namespace) {
 				return fleet.Gateway{}, fleet.Forget
 			}
-			return m.decide(c.Name, namespace, gateway)
+			return m.desiredFleet(c.Name, namespace, gateway)
 		},
 		All:            func() [][2]string { return m.fleetsOf(c.Name) },
 		PublishedState: func(namespace, gateway string) *fleet.State { return m.fleetState(c.Name, namespace, gateway) },
@@ -135,8 +137,8 @@ func (m *Manager) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Pr
 	})
 }
 
-// fleetsOf returns the Gateways of a cluster, including those that were deleted while the group had no leader. The
-// fleet states in the store may be the only trace of the latter.
+// fleetsOf returns the Gateways of a cluster, including Gateways that were deleted while the group had no leader. A
+// stored fleet state may be the only trace of a deleted Gateway.
 func (m *Manager) fleetsOf(cluster string) [][2]string {
 	out := GatewaysOf(m.Pipeline, cluster)
 	for _, f := range m.Store.Fleets() {
@@ -151,13 +153,13 @@ func gatewayKey(cluster, namespace, name string) record.Key {
 	return record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
 }
 
-// decide derives a Gateway's desired fleet from its committed record. A missing record means unknown, not absent: only
-// a complete view of the cluster shows that a Gateway was deleted, or belongs to another controller.
-func (m *Manager) decide(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
+// desiredFleet derives a Gateway's desired fleet from its committed record. A missing record means unknown, not absent:
+// only a complete view of the cluster shows that a Gateway was deleted, or belongs to another controller.
+func (m *Manager) desiredFleet(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
 	i, ok := m.Pipeline.Infrastructure(gatewayKey(cluster, namespace, name))
 	switch {
 	case !ok:
-		return m.orphaned(cluster, namespace, name)
+		return m.decideWithoutRecord(cluster, namespace, name)
 	case !m.Pipeline.IsComplete(cluster): // ListenerSets, and therefore ports, may still be missing.
 		return fleet.Gateway{}, fleet.Unknown
 	}
@@ -190,7 +192,7 @@ func fleetPorts(ports []assemble.Port) (out []fleet.Port) {
 	return out
 }
 
-func (m *Manager) orphaned(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
+func (m *Manager) decideWithoutRecord(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
 	if !m.Objects.Synced(cluster) {
 		return fleet.Gateway{}, fleet.Unknown
 	}
@@ -198,11 +200,11 @@ func (m *Manager) orphaned(cluster, namespace, name string) (fleet.Gateway, flee
 	if gateway == nil {
 		return fleet.Gateway{}, fleet.Forget
 	}
-	g, ok := unpacked[*gatewayv1.Gateway](gateway)
+	g, ok := unpack[*gatewayv1.Gateway](gateway)
 	if !ok {
 		return fleet.Gateway{}, fleet.Unknown
 	}
-	class, ok := unpacked[*gatewayv1.GatewayClass](m.Objects.Object(cluster, "GatewayClass", "",
+	class, ok := unpack[*gatewayv1.GatewayClass](m.Objects.Object(cluster, "GatewayClass", "",
 		string(g.Spec.GatewayClassName)))
 	if ok && !slices.Contains(m.ControllerNames, string(class.Spec.ControllerName)) {
 		return fleet.Gateway{Class: class.Name}, fleet.Remove
@@ -210,8 +212,8 @@ func (m *Manager) orphaned(cluster, namespace, name string) (fleet.Gateway, flee
 	return fleet.Gateway{}, fleet.Unknown
 }
 
-// unpacked returns the object that a compact copy contains, and false if there is none of type T.
-func unpacked[T event.Object](kept *event.Compact) (out T, ok bool) {
+// unpack decodes a compact copy of an object. It returns false if the copy does not hold an object of type T.
+func unpack[T event.Object](kept *event.Compact) (out T, ok bool) {
 	if kept == nil {
 		return out, false
 	}
@@ -242,7 +244,7 @@ func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name 
 		return fmt.Errorf("fleet %s: %w", f.Name, err)
 	}
 	if before != nil && state != nil && slices.Equal(before.Proxies, state.Proxies) {
-		// Only the proxies matter to the statuses of routes, not the addresses.
+		// Route statuses depend only on the proxies, not on the addresses.
 		m.Statuses.Touch([]record.Key{gatewayKey(cluster, namespace, name)})
 		return nil
 	}

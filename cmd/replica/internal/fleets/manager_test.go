@@ -43,7 +43,7 @@ func TestDecideWithoutARecord(t *testing.T) {
 			Pipeline:        servingtest.Pipeline(t, replicatest.NewCommitted(t), nil),
 			ControllerNames: []string{"ours"}}
 		objects.Observe("home", c.seen, c.synced)
-		if g, got := m.decide("home", "n", "g"); got != c.want || got == fleet.Remove && g.Class != "c" {
+		if g, got := m.desiredFleet("home", "n", "g"); got != c.want || got == fleet.Remove && g.Class != "c" {
 			t.Errorf("%s: decision %d of class %q, want %d", c.name, got, g.Class, c.want)
 		}
 	}
@@ -85,9 +85,9 @@ func TestFleetsOfAHalfReadClusterAreLeftAlone(t *testing.T) {
 		if err := m.Pipeline.Await(t.Context(), c.DB.Applied()); err != nil {
 			t.Fatal(err)
 		}
-		if _, got := m.decide(replicatest.Cluster, "default", "gw"); got != want {
+		if _, got := m.desiredFleet(replicatest.Cluster, "default", "gw"); got != want {
 			t.Errorf("decision %d, want %d", got, want)
 		}
-		c.Swept()
+		c.FinishSweep()
 	}
 }

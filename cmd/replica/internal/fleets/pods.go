@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// Pods connects the proxies of a replica to their pods in member clusters.
+// Pods matches the proxies that connect to a replica with their pods in member clusters.
 type Pods struct {
 	Pipeline *serving.Pipeline
 	Registry *registry.Registry
@@ -25,7 +25,8 @@ type Pods struct {
 	Log    *slog.Logger
 }
 
-// Provisioned returns Pods.InPods for a replica of the group, whose store knows which fleets Fleetgate runs.
+// Provisioned returns the Pods.InPods function for a replica of the group. The function looks up in the store whether
+// Fleetgate runs a fleet.
 func Provisioned(db *store.Store) func(fleet string) bool {
 	return func(fleet string) bool {
 		entry, _ := db.Fleet(fleet)
@@ -35,7 +36,7 @@ func Provisioned(db *store.Store) func(fleet string) bool {
 
 // Run periodically disconnects the proxies of deleted pods, until ctx is done.
 func (p *Pods) Run(ctx context.Context) error {
-	checker := converge.PodChecker{Departed: p.Departed, Server: p.Pipeline.Server(), Log: p.Log, InPods: p.InPods,
+	checker := converge.PodChecker{Deleted: p.Departed, Server: p.Pipeline.Server(), Log: p.Log, RunsInPods: p.InPods,
 		Lister: func(cluster string) func(context.Context) (map[string]bool, error) {
 			if c := p.Registry.Get(cluster); c != nil && c.Infrastructure != nil {
 				return c.Infrastructure.Pods
@@ -48,7 +49,7 @@ func (p *Pods) Run(ctx context.Context) error {
 // Review asks the API server of a member cluster which pod a token belongs to, and finds the Gateway of that pod.
 func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, error) {
 	c := p.Registry.Get(cluster)
-	if c == nil { // It may be registered again soon, if the group was bootstrapped again.
+	if c == nil { // The cluster may be registered again soon, if the group was bootstrapped again.
 		return enroll.Pod{}, fmt.Errorf("this replica has no member cluster %q", cluster)
 	}
 	if c.Infrastructure == nil {
@@ -64,14 +65,14 @@ func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, e
 	return pod, err
 }
 
-// loadTimeout is how long a pod waits for a replica that has just started to load its cluster, before it tries again.
+// loadTimeout limits how long a pod waits for a newly started replica to load the pod's cluster. The pod then retries.
 const loadTimeout = 5 * time.Second
 
 // GatewayOfAccount returns the Gateway whose fleet runs under a service account.
 func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
 	defer cancel()
-	p.Pipeline.Hurry(cluster)
+	p.Pipeline.PrioritizeCluster(cluster)
 	if p.Pipeline.AwaitCluster(ctx, cluster, 0) != nil {
 		return "", false
 	}

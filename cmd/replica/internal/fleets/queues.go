@@ -7,8 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Queues reaches the work of the Manager, which keeps it with each member cluster. Unlike a Manager, Queues exist from
-// the start of a replica. They do nothing for a cluster that another replica writes.
+// Queues gives access to the work queues that the Manager keeps for each member cluster. Unlike a Manager, Queues is
+// usable as soon as a replica starts. It does nothing for a cluster whose writer is another replica.
 type Queues struct {
 	Registry *registry.Registry // Registry is nil while the replica serves from a damaged store.
 	Leading  func() bool
@@ -23,7 +23,7 @@ func (q Queues) TouchGateways(keys []record.Key) {
 		if k.Kind != record.KindGateway {
 			continue
 		}
-		if p := q.Registry.Get(k.Cluster).Provisioning(); p != nil {
+		if p := q.Registry.Get(k.Cluster).ActiveProvisioner(); p != nil {
 			p.Recheck(k.Namespace, k.Name)
 		}
 	}

@@ -21,21 +21,22 @@ import (
 // envoyRollout decides in which order the fleets of all member clusters are updated. It lasts for one leader term.
 type envoyRollout struct {
 	manager *Manager
-	life    context.Context
+	ctx     context.Context
 	term    uint64
 	wake    chan struct{}
 
-	planning sync.Mutex      // planning guards the fields below.
-	began    time.Time       // began is when the last plan began.
-	missed   map[string]bool // missed has the clusters whose writers have not got their turn from it.
+	planMu      sync.Mutex      // planning guards the fields below.
+	planStart   time.Time       // when the last plan started
+	unreachable map[string]bool // the clusters whose writers the last plan could not reach
 }
 
-// rolloutInterval is the time between two plans while a rollout is unfinished. Otherwise none is made.
+// rolloutInterval is the time between two plans while a rollout is unfinished. Without a rollout, there is no periodic
+// planning.
 const rolloutInterval = time.Second
 
-// LeadRollout orders the rollout of Envoys until ctx is done. It runs on the leader.
+// LeadRollout coordinates the rollout of Envoys until ctx is done. It runs on the leader.
 func (m *Manager) LeadRollout(ctx context.Context) {
-	e := &envoyRollout{manager: m, life: ctx, term: m.Term(), wake: make(chan struct{}, 1)}
+	e := &envoyRollout{manager: m, ctx: ctx, term: m.Term(), wake: make(chan struct{}, 1)}
 	m.rollout.Store(e)
 	defer m.rollout.Store(nil)
 	for e.replan(""); loop.Pause(ctx, rolloutInterval); e.replan("") {
@@ -47,31 +48,33 @@ func (m *Manager) LeadRollout(ctx context.Context) {
 	}
 }
 
-// replan returns after a plan that began after the call, and reports whether a cluster has got its turn from that.
+// replan returns once a plan that started after the call has finished. It reports whether that plan has reached the
+// cluster's writer.
 func (e *envoyRollout) replan(cluster string) (granted bool) {
 	asked := time.Now()
-	e.planning.Lock()
-	defer e.planning.Unlock()
-	if !e.began.After(asked) {
-		e.began, e.missed = time.Now(), map[string]bool{}
-		if e.plan() || len(e.missed) > 0 {
+	e.planMu.Lock()
+	defer e.planMu.Unlock()
+	if !e.planStart.After(asked) {
+		e.planStart, e.unreachable = time.Now(), map[string]bool{}
+		if e.plan() || len(e.unreachable) > 0 {
 			loop.Notify(e.wake)
 		}
 	}
-	return !e.missed[cluster]
+	return !e.unreachable[cluster]
 }
 
-// plan grants each cluster its turn, and reports whether a rollout is unfinished. The caller holds planning.
+// plan tells each cluster which fleets it may update, and reports whether a rollout is unfinished. The caller must hold
+// planMu.
 func (e *envoyRollout) plan() (unfinished bool) {
 	m := e.manager
-	differ := replicasDiffer(m.Store.Replicas(), m.Reports(), m.Image)
+	differ := replicaMismatch(m.Store.Replicas(), m.Reports(), m.Image)
 	if differ == "" && !m.HasReports() { // The reports may show crashes.
 		differ = "the leader waits for the replicas to report their proxies"
 	}
-	steps := fleet.PlanRollout(e.surveys(), m.RolloutOrder, differ != "")
-	e.grant(steps)
+	steps := fleet.PlanRollout(e.gatherProgress(), m.RolloutOrder, differ != "")
+	e.grantTurns(steps)
 	for _, c := range m.Registry.List() {
-		if e.missed[c.Name] { // Its last state stays.
+		if e.unreachable[c.Name] { // Keep the cluster's last known state.
 			continue
 		}
 		state := m.describeStep(c.Name, steps[c.Name], differ)
@@ -84,8 +87,8 @@ func (e *envoyRollout) plan() (unfinished bool) {
 	return unfinished
 }
 
-// surveys returns the state of the rollout in each cluster where Fleetgate runs Envoys.
-func (e *envoyRollout) surveys() (out []fleet.Survey) {
+// gatherProgress returns the state of the rollout in each cluster where Fleetgate runs Envoys.
+func (e *envoyRollout) gatherProgress() (out []fleet.Survey) {
 	m, open := e.manager, map[string]bool{}
 	var clusters []string
 	for _, c := range m.Registry.List() {
@@ -94,18 +97,19 @@ func (e *envoyRollout) surveys() (out []fleet.Survey) {
 			clusters = append(clusters, c.Name)
 		}
 	}
-	for _, entry := range m.Store.Clusters() { // Add the clusters that are being opened, or opened again.
+	// Add the clusters to which this replica is still connecting, or reconnecting.
+	for _, entry := range m.Store.Clusters() {
 		if !open[entry.Name] && entry.Registered() && !entry.Removing && !entry.Scope.ReadOnly {
 			out = append(out, fleet.Survey{Cluster: entry.Name, Paused: entry.Paused, Unknown: true})
 		}
 	}
-	ctx, cancel := context.WithTimeout(e.life, turnTimeout)
+	ctx, cancel := context.WithTimeout(e.ctx, turnTimeout)
 	defer cancel()
 	for _, a := range relay.Gather(ctx, m.Relay, surveyCall, clusters, slices.Clone) {
 		for _, cluster := range a.Clusters {
 			s, answered := a.Value[cluster]
 			if !answered {
-				e.missed[cluster], s.Unknown = true, true
+				e.unreachable[cluster], s.Unknown = true, true
 			}
 			entry, _ := m.Store.Cluster(cluster)
 			s.Cluster, s.Paused = cluster, entry.Paused
@@ -115,28 +119,28 @@ func (e *envoyRollout) surveys() (out []fleet.Survey) {
 	return out
 }
 
-// grant sends the writers their turns.
-func (e *envoyRollout) grant(steps map[string]fleet.Step) {
-	ctx, cancel := context.WithTimeout(e.life, turnTimeout)
+// grantTurns tells each cluster's writer which fleets it may update.
+func (e *envoyRollout) grantTurns(steps map[string]fleet.Step) {
+	ctx, cancel := context.WithTimeout(e.ctx, turnTimeout)
 	defer cancel()
-	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)), func(c string) bool { return e.missed[c] })
-	request := func(clusters []string) grants {
-		q := grants{Term: e.term}
+	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)), func(c string) bool { return e.unreachable[c] })
+	request := func(clusters []string) grantRequest {
+		q := grantRequest{Term: e.term}
 		for _, c := range clusters {
-			q.Turns = append(q.Turns, turn{c, slices.Collect(maps.Keys(steps[c].Fleets)), steps[c].Start})
+			q.Turns = append(q.Turns, clusterTurn{c, slices.Collect(maps.Keys(steps[c].Fleets)), steps[c].Start})
 		}
 		return q
 	}
 	for _, a := range relay.Gather(ctx, e.manager.Relay, grantCall, clusters, request) {
 		for i := 0; a.Err != nil && i < len(a.Clusters); i++ {
-			e.missed[a.Clusters[i]] = true
+			e.unreachable[a.Clusters[i]] = true
 		}
 	}
 }
 
-// replicasDiffer returns why the replicas are not known to be upgraded, with the remedy, or "" if they are. New Envoys
-// may connect to any of them, and any may become a writer, and roll out its own image.
-func replicasDiffer(all []store.Replica, reported map[string]shard.Report, image string) string {
+// replicaMismatch returns why the replicas are not known to be upgraded, with the remedy, or "" if they are upgraded.
+// New Envoys may connect to any replica, and any replica may become a writer and roll out its own image.
+func replicaMismatch(all []store.Replica, reported map[string]shard.Report, image string) string {
 	const upgrade = ": upgrade all replicas, including voters"
 	for _, rep := range all {
 		report, live := reported[rep.ID]
@@ -155,7 +159,7 @@ func replicasDiffer(all []store.Replica, reported map[string]shard.Report, image
 }
 
 // describeStep describes the rollout in a cluster for users. It returns nil if there is none.
-func (m *Manager) describeStep(cluster string, s fleet.Step, replicasDiffer string) *api.Rollout {
+func (m *Manager) describeStep(cluster string, s fleet.Step, mismatch string) *api.Rollout {
 	out := &api.Rollout{State: string(s.Phase), Image: m.Image, Fleets: s.Pending}
 	if s.Phase == fleet.Rolling || s.Phase == fleet.Stopped {
 		out.Gateway = strings.Join(s.Fleet.Gateway[:], "/")
@@ -165,20 +169,20 @@ func (m *Manager) describeStep(cluster string, s fleet.Step, replicasDiffer stri
 		out.Message = "the Envoys of Gateway " + out.Gateway + " are being replaced"
 	case fleet.Stopped:
 		out.Message = fmt.Sprintf("the new Envoys of Gateway %s do not become ready (%s): fix that, or install the "+
-			"previous image again", out.Gateway, kubeclient.SanitizeText(s.Fleet.Failure)) + howToSkip(cluster)
+			"previous image again", out.Gateway, kubeclient.SanitizeText(s.Fleet.Failure)) + skipHint(cluster)
 		if s.Fleet.Crashed {
 			out.Message = fmt.Sprintf("in Gateway %s, %s with the new image: install the previous image again, or "+
-				"delete the pod if the image is not to blame", out.Gateway, s.Fleet.Failure) + howToSkip(cluster)
+				"delete the pod if the image is not to blame", out.Gateway, s.Fleet.Failure) + skipHint(cluster)
 		}
 	case fleet.Queued:
 		out.Message = "cluster " + s.For + " has its turn"
 	case fleet.Paused:
 		out.Message = "its Envoys are kept until you run fleetgate cluster resume " + cluster
 	case fleet.Waiting:
-		out.Message = replicasDiffer
+		out.Message = mismatch
 		if s.For != "" {
 			out.Message = fmt.Sprintf("the fleets of cluster %s cannot be read: see fleetgate cluster check %[1]s",
-				s.For) + howToSkip(s.For)
+				s.For) + skipHint(s.For)
 		}
 	default:
 		return nil
@@ -186,7 +190,7 @@ func (m *Manager) describeStep(cluster string, s fleet.Step, replicasDiffer stri
 	return out
 }
 
-// howToSkip returns the end of a remedy for a cluster that holds up a rollout.
-func howToSkip(cluster string) string {
+// skipHint returns the advice, to append to a message, on how to skip a cluster that blocks a rollout.
+func skipHint(cluster string) string {
 	return ", or skip the cluster with fleetgate cluster pause " + cluster
 }

@@ -13,30 +13,31 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// The leader orders a rollout, and the writers of the clusters carry it out.
+// The leader plans a rollout, and each cluster's writer carries it out.
 const (
-	// surveyCall asks a writer how far its clusters are.
+	// surveyCall asks a writer for the rollout progress of its clusters.
 	surveyCall call.Call[[]string, map[string]fleet.Survey] = "rollout-survey"
-	// grantCall gives a writer the turns of its clusters.
-	grantCall call.Call[grants, call.Empty] = "rollout-grant"
-	// replanCall asks the leader for a plan. If it names a cluster, it returns once that has got its turn.
+	// grantCall tells a writer which fleets its clusters may update.
+	grantCall call.Call[grantRequest, call.Empty] = "rollout-grant"
+	// replanCall asks the leader for a new plan. If the call names a cluster, it returns once the plan has reached that
+	// cluster's writer.
 	replanCall call.Call[string, call.Empty] = "rollout-plan"
 )
 
 const (
-	// turnTimeout limits the wait for a writer, so that it cannot hold up the fleets of other clusters for long.
+	// turnTimeout limits the wait for a writer, so that one writer cannot block the fleets of other clusters for long.
 	turnTimeout = 2 * time.Second
-	// askPause is the least time between two requests of a writer for a plan.
-	askPause = 100 * time.Millisecond
+	// replanPause is the minimum time between two replanCalls from one writer.
+	replanPause = 100 * time.Millisecond
 )
 
-type grants struct {
+type grantRequest struct {
 	Term  uint64
-	Turns []turn
+	Turns []clusterTurn
 }
 
-// turn is the fleet.Turn of a cluster.
-type turn struct {
+// clusterTurn is the wire form of one cluster's fleet.Turn: the fleets that the cluster may update.
+type clusterTurn struct {
 	Cluster string
 	Fleets  [][2]string
 	Start   fleet.Release
@@ -44,16 +45,16 @@ type turn struct {
 
 // Handle registers the handlers for the calls about rollouts.
 func (m *Manager) Handle(mux call.Mux) {
-	surveyCall.Handle(mux, m.survey)
-	grantCall.Handle(mux, m.takeTurns)
+	surveyCall.Handle(mux, m.reportProgress)
+	grantCall.Handle(mux, m.acceptTurns)
 	replanCall.Handle(mux, m.replan)
 }
 
-func (m *Manager) survey(_ context.Context, clusters []string) (map[string]fleet.Survey, error) {
+func (m *Manager) reportProgress(_ context.Context, clusters []string) (map[string]fleet.Survey, error) {
 	out, now := map[string]fleet.Survey{}, time.Now()
 	for _, cluster := range clusters {
 		s := fleet.Survey{Unknown: true}
-		if p := m.Registry.Get(cluster).Provisioning(); p != nil {
+		if p := m.Registry.Get(cluster).ActiveProvisioner(); p != nil {
 			s = p.Survey(now)
 		}
 		s.Unknown = s.Unknown || !m.Registry.IsFollowing(cluster) || !m.Pipeline.IsComplete(cluster)
@@ -62,7 +63,7 @@ func (m *Manager) survey(_ context.Context, clusters []string) (map[string]fleet
 	return out, nil
 }
 
-func (m *Manager) takeTurns(_ context.Context, q grants) (none call.Empty, _ error) {
+func (m *Manager) acceptTurns(_ context.Context, q grantRequest) (none call.Empty, _ error) {
 	if q.Term < m.Term() {
 		return none, errors.New("the turns are those of a former leader")
 	}
@@ -71,7 +72,7 @@ func (m *Manager) takeTurns(_ context.Context, q grants) (none call.Empty, _ err
 		for _, gateway := range t.Fleets {
 			granted.Fleets[gateway] = true
 		}
-		if p := m.Registry.Get(t.Cluster).Provisioning(); p != nil {
+		if p := m.Registry.Get(t.Cluster).ActiveProvisioner(); p != nil {
 			p.Grant(granted)
 		}
 	}
@@ -90,35 +91,35 @@ func (m *Manager) replan(_ context.Context, cluster string) (none call.Empty, _ 
 	return none, nil
 }
 
-// leadersRollout implements fleet.Rollout for one cluster.
-type leadersRollout struct {
+// rolloutClient implements fleet.Rollout for one cluster, by calling the leader.
+type rolloutClient struct {
 	wake   chan struct{}
 	replan func()
 }
 
 // Wake implements fleet.Rollout.
-func (r leadersRollout) Wake() { loop.Notify(r.wake) }
+func (r rolloutClient) Wake() { loop.Notify(r.wake) }
 
 // Replan implements fleet.Rollout.
-func (r leadersRollout) Replan() { r.replan() }
+func (r rolloutClient) Replan() { r.replan() }
 
-// askForTurn sends a replanCall until it succeeds, or ctx is done.
-func (m *Manager) askForTurn(ctx context.Context, cluster string) {
+// requestReplan sends a replanCall until it succeeds, or ctx is done.
+func (m *Manager) requestReplan(ctx context.Context, cluster string) {
 	for again := true; again; {
 		limited, cancel := context.WithTimeout(ctx, 5*turnTimeout)
 		_, err := replanCall.AskLeader(limited, m.Relay.Group, cluster)
 		cancel()
-		again = err != nil && loop.Pause(ctx, askPause)
+		again = err != nil && loop.Pause(ctx, replanPause)
 	}
 }
 
-// wakeLeader asks the leader for a plan whenever wake has a token, until ctx is done.
+// wakeLeader asks the leader for a plan whenever wake is signaled, until ctx is done.
 func (m *Manager) wakeLeader(ctx context.Context, wake <-chan struct{}) {
-	for again := true; again; again = loop.Pause(ctx, askPause) {
+	for again := true; again; again = loop.Pause(ctx, replanPause) {
 		select {
 		case <-ctx.Done():
 		case <-wake:
-			m.askForTurn(ctx, "")
+			m.requestReplan(ctx, "")
 		}
 	}
 }

@@ -15,26 +15,29 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// gateway is a Gateway with what its proxies have reported.
+// gateway is a Gateway together with the reports of its proxies.
 type gateway struct {
 	assemble.GlobalTarget
-	acks          status.Convergence // of all that it is served up to its Index
-	proxies       []xds.Report
-	pods          []string // the ready ones, if it is provisioned
-	provisioned   bool     // Fleetgate runs its Envoys, and so knows them all
-	behindService bool     // it is provisioned, and from format.ClientAddresses on, the status considers its Service
-	skipped       bool     // its cluster is paused or completely drained, so no rollout waits for it
-	// excused means that another policy is blamed first for a rejection of the resource that all share.
-	excused bool
+	acks        status.Convergence // how many proxies have ACKed everything up to GlobalTarget.Index
+	proxies     []xds.Report
+	pods        []string // the ready pods, if the fleet is provisioned
+	provisioned bool     // Fleetgate runs the Gateway's Envoys, and so knows all of them.
+	// behindService means that the status considers whether the fleet's Service hides client addresses. This requires a
+	// provisioned fleet and the format level format.ClientAddresses.
+	behindService bool
+	skipped       bool // The cluster is paused or completely drained, so no rollout waits for it.
+	// otherPolicyBlamed means that another policy is blamed first if Envoy rejects the xDS resource that all global
+	// policies share.
+	otherPolicyBlamed bool
 }
 
-// isGuardedBy reports whether a version, which may be nil, selects the Gateway and asks anything of its listeners.
-func (g gateway) isGuardedBy(p *record.GlobalPolicy) bool {
+// isSubjectTo reports whether a policy version selects the Gateway and has a check for its listeners. p may be nil.
+func (g gateway) isSubjectTo(p *record.GlobalPolicy) bool {
 	return g.IsSelectedBy(p) && (g.HTTP || p.Attached.Guard.Addresses != nil)
 }
 
-// refusal returns why a proxy rejects the Gateway's present global policies, nil = it does not.
-func (g gateway) refusal(p xds.Report) *xds.Rejection {
+// policyRejection returns a proxy's rejection of the Gateway's current global policies, or nil if there is none.
+func (g gateway) policyRejection(p xds.Report) *xds.Rejection {
 	for _, r := range p.Rejected {
 		if r.Name == envoy.GlobalFilter && r.Version == g.Version {
 			return &r
@@ -43,10 +46,11 @@ func (g gateway) refusal(p xds.Report) *xds.Rejection {
 	return nil
 }
 
-// rejection describes the first refusal, "" = there is none.
-func (g gateway) rejection() string {
+// describeRejection describes the first proxy's rejection of the global policies. It returns "" if no proxy rejects
+// them.
+func (g gateway) describeRejection() string {
 	for _, p := range g.proxies {
-		if r := g.refusal(p); r != nil {
+		if r := g.policyRejection(p); r != nil {
 			return fmt.Sprintf("Envoy %s rejected it (%s)", p.Name(),
 				kubeclient.Shorten(kubeclient.SanitizeText(strings.TrimSpace(r.Message)), 300))
 		}
@@ -59,44 +63,48 @@ func mayCarryPolicies(r xds.Rejection) bool {
 		r.Type == resource.URLs[resource.Route]
 }
 
-// counts reports whether a proxy may be among those of acks. The report of a deleted pod stays for a while.
-func (g gateway) counts(p xds.Report) bool { return !g.provisioned || slices.Contains(g.pods, p.Proxy) }
+// isCounted reports whether g.acks may include a proxy. The report of a deleted pod lingers for a while.
+func (g gateway) isCounted(p xds.Report) bool {
+	return !g.provisioned || slices.Contains(g.pods, p.Proxy)
+}
 
-// lag says why not all proxies are current.
-func (g gateway) lag() string {
+// describeLag says why some proxies are not up to date.
+func (g gateway) describeLag() string {
 	for _, p := range g.proxies {
-		if at := slices.IndexFunc(p.Rejected, mayCarryPolicies); at >= 0 && g.counts(p) {
+		if at := slices.IndexFunc(p.Rejected, mayCarryPolicies); at >= 0 && g.isCounted(p) {
 			return fmt.Sprintf("Envoy %s rejects %s, which may carry it", p.Name(), p.Rejected[at].Name)
 		}
 	}
-	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.current(), g.acks.Counted)
+	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.upToDateProxies(), g.acks.Counted)
 }
 
-// current returns the number of proxies that run what they are served. An ACKed index passes over rejections.
-func (g gateway) current() int {
+// upToDateProxies returns the number of proxies that run the configuration that they are served. It subtracts proxies
+// with rejections, because a proxy's ACKed index advances past a rejected resource.
+func (g gateway) upToDateProxies() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
-		if g.counts(p) && slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
+		if g.isCounted(p) && slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
 			n--
 		}
 	}
 	return max(n, 0)
 }
 
-// crashDuring describes a crash since the present turn began, "" = there is none. For a proxy that was not counted
-// then, the clock of its pod decides.
-func (g gateway) crashDuring(r *record.GlobalRollout) string {
+// describeCrash describes an Envoy crash since the current rollout stage began, or returns "" if there is none. If a
+// proxy's crashes were not counted when the stage began, the timestamps from its pod decide.
+func (g gateway) describeCrash(r *record.GlobalRollout) string {
 	for _, p := range g.proxies {
 		before, counted := r.Crashes[proxyKey(p)]
-		if crashesOf(p) > before && (counted || p.Crashes.Since(time.Unix(r.Since, 0).Add(-lateCrashes)) > 0) {
+		if crashCount(p) > before && (counted || p.Crashes.Since(time.Unix(r.Since, 0).Add(-crashGracePeriod)) > 0) {
 			return fmt.Sprintf("Envoy %s crashed (%s)", p.Name(), p.Crashes.Newest().Cause)
 		}
 	}
 	return ""
 }
 
-// hasLost reports whether one of the listed proxies has disconnected. It reports a crash only when it is back.
-func (g gateway) hasLost(listed map[string]int) bool {
+// hasLostProxy reports whether one of the listed proxies has disconnected. A proxy reports a crash only after it
+// reconnects.
+func (g gateway) hasLostProxy(listed map[string]int) bool {
 	return slices.ContainsFunc(g.proxies, func(p xds.Report) bool {
 		_, watched := listed[proxyKey(p)]
 		return watched && !p.Connected
@@ -105,7 +113,7 @@ func (g gateway) hasLost(listed map[string]int) bool {
 
 func proxyKey(p xds.Report) string { return record.Hash([]byte(record.Join(p.Fleet, p.Proxy))) }
 
-func crashesOf(p xds.Report) int {
+func crashCount(p xds.Report) int {
 	if p.Crashes == nil {
 		return 0
 	}

@@ -1,5 +1,6 @@
-// Package globals rolls the AccessPolicies for all clusters out, one cluster after the other, and says how far they are
-// in force. All state of a rollout is in its record, so a new leader only repeats the wait of the present turn.
+// Package globals rolls out global AccessPolicies one cluster at a time, and reports where they are enforced. Each
+// cluster's turn is one stage of the rollout. A rollout's record holds all its state, so a new leader only has to
+// repeat the wait of the current stage.
 package globals
 
 import (
@@ -18,26 +19,26 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// maxPolicies bounds the filters that every request of the installation may have to pass.
+// maxPolicies limits the number of global policies, because every request may have to pass the filters of all of them.
 const maxPolicies = 32
 
-// The pauses between two looks at the proxies.
+// These intervals say how often the leader checks the proxies.
 const (
-	whileRolling = 100 * time.Millisecond
-	whileInForce = time.Second
-	whileUnused  = 10 * time.Second
+	rollingInterval  = 100 * time.Millisecond
+	enforcedInterval = time.Second
+	idleInterval     = 10 * time.Second
 
-	closely = 3 * time.Second // for how long whileRolling applies after a turn has begun
+	fastPollPeriod = 3 * time.Second // how long rollingInterval applies after a stage begins
 )
 
-// Pipeline is what a Controller uses of serving.Pipeline.
+// Pipeline is the subset of serving.Pipeline that a Controller uses.
 type Pipeline interface {
 	Assembled() *assemble.State
 	Await(ctx context.Context, index uint64) error
 	IsComplete(cluster string) bool
 }
 
-// Controller holds what rollouts and their statuses need of a replica.
+// Controller holds the parts of a replica that are needed to run rollouts and to compute their statuses.
 type Controller struct {
 	Store    *store.Store
 	Pipeline Pipeline
@@ -46,32 +47,32 @@ type Controller struct {
 	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
 	Converged func(fleet string, index uint64, part record.Key) status.Convergence
 	Reports   func() []xds.Report
-	Touch     func([]record.Key) // queues statuses
+	Touch     func([]record.Key) // Touch queues status updates.
 	Log       *slog.Logger
 }
 
-// Term is one term of a replica as the leader.
+// Term runs the rollouts during one leadership term of a replica.
 type Term struct {
 	*Controller
 	propose    func(context.Context, store.Command) (store.Result, error)
 	hasReports func() bool
 
-	// unread means that the home cluster had not been read at the last look, as in a new or restored group. Its
-	// policies then take no turns, since the proxies may have been enforcing them already.
-	unread  bool
-	settled map[string]time.Time  // by policy: since when its rollout has been settled
-	said    map[record.Key]string // the last status of each policy
-	touched time.Time             // when those were queued
+	// homeUnread means that the home cluster had not been read at the last check, as in a new or restored group. Its
+	// policies then go to all clusters at once, since the proxies may be enforcing them already.
+	homeUnread   bool
+	settledSince map[string]time.Time  // by policy: since when its rollout has been settled (see isSettled)
+	lastStatuses map[record.Key]string // the last status message of each policy
+	lastQueued   time.Time             // when the statuses were last queued
 }
 
-// NewTerm must be called before the leader assigns shards. hasReports reports whether every live replica has reported
-// its proxies.
+// NewTerm returns the Term of a new leader. It must be called before the leader assigns shards. hasReports reports
+// whether every live replica has reported its proxies.
 func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store.Result, error),
 	hasReports func() bool) *Term {
 	home := c.Home()
 	complete, _ := c.Store.IsComplete(home.Cluster) // A store that cannot be read stops the replica.
-	return &Term{Controller: c, propose: propose, hasReports: hasReports, unread: home.Cluster != "" && !complete,
-		settled: map[string]time.Time{}}
+	return &Term{Controller: c, propose: propose, hasReports: hasReports, homeUnread: home.Cluster != "" && !complete,
+		settledSince: map[string]time.Time{}}
 }
 
 // Run advances all rollouts until ctx is done.
@@ -91,72 +92,72 @@ func (t *Term) Run(ctx context.Context) {
 				if !open {
 					return
 				}
-				waiting = !concerns(e, home)
+				waiting = !affectsRollouts(e, home)
 			}
 		}
 	}
 }
 
-func concerns(e store.Event, home Home) bool {
+func affectsRollouts(e store.Event, home Home) bool {
 	return e.Completed != "" || e.ClustersMoved || slices.ContainsFunc(e.Changes, func(c store.Change) bool {
 		_, atHome := home.PolicyName(c.Key)
 		return atHome || c.Key.Kind == record.KindGlobal
 	})
 }
 
-// reconcile takes the next step of each policy, and returns when to look again.
+// reconcile advances the rollout of each policy by one step, and returns how long to wait until the next call.
 func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause time.Duration) {
-	caughtUp, said := t.Pipeline.IsComplete(home.Cluster), map[record.Key]string{}
-	pause = whileUnused
-	for _, name := range t.names(home) {
-		p := t.observe(home, name)
-		if next := t.next(p, now); next != p.rollout {
-			if err := t.write(ctx, p, next); err != nil && ctx.Err() == nil {
+	caughtUp, statuses := t.Pipeline.IsComplete(home.Cluster), map[record.Key]string{}
+	pause = idleInterval
+	for _, name := range t.policyNames(home) {
+		p := t.observePolicy(home, name)
+		if next := t.nextRollout(p, now); next != p.rollout {
+			if err := t.commitRollout(ctx, p, next); err != nil && ctx.Err() == nil {
 				caughtUp = false
 				t.Log.Warn("the rollout of a global policy cannot be written, retrying", "policy", name, "err", err)
 			}
 		}
-		said[p.source.key], pause = p.describe(now).message, min(pause, whileInForce)
-		if p.rollout != nil && now.Before(time.Unix(p.rollout.Since, 0).Add(closely)) {
-			pause = whileRolling
+		statuses[p.source.key], pause = p.describe(now).message, min(pause, enforcedInterval)
+		if p.rollout != nil && now.Before(time.Unix(p.rollout.Since, 0).Add(fastPollPeriod)) {
+			pause = rollingInterval
 		}
 	}
-	t.touch(said, now)
-	t.unread = t.unread && !caughtUp
+	t.queueStatuses(statuses, now)
+	t.homeUnread = t.homeUnread && !caughtUp
 	return pause
 }
 
-// touch queues the statuses that have changed. Now and then it queues all, since the status writer may have seen a
-// state between two looks.
-func (t *Term) touch(said map[record.Key]string, now time.Time) {
-	if !maps.Equal(said, t.said) || len(said) > 0 && now.Sub(t.touched) > whileUnused {
-		t.Touch(slices.AppendSeq(slices.Collect(maps.Keys(said)), maps.Keys(t.said)))
-		t.said, t.touched = said, now
+// queueStatuses queues status updates if a status has changed. It also queues them periodically, since the status
+// writer may have seen a transient state between two checks.
+func (t *Term) queueStatuses(statuses map[record.Key]string, now time.Time) {
+	if !maps.Equal(statuses, t.lastStatuses) || len(statuses) > 0 && now.Sub(t.lastQueued) > idleInterval {
+		t.Touch(slices.AppendSeq(slices.Collect(maps.Keys(statuses)), maps.Keys(t.lastStatuses)))
+		t.lastStatuses, t.lastQueued = statuses, now
 	}
 }
 
-// next returns the rollout that a policy is to have now. That is the present one if nothing is to be written.
-func (t *Term) next(p policy, now time.Time) *record.GlobalRollout {
-	r, wanted := p.rollout, p.source.wanted(p.rollout, now)
+// nextRollout returns the rollout that a policy should have now. It returns p.rollout if nothing has to be written.
+func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
+	r, wanted := p.rollout, p.source.wantedVersion(p.rollout, now)
 	switch {
-	case wanted == nil || r == nil && p.crowded:
+	case wanted == nil || r == nil && p.atPolicyLimit:
 		return nil
 	case r == nil || wanted.ID != r.Newest.ID || p.source.key != r.Source:
-		return begin(r, p.source, p.gateways, t.Order, wanted.Emergency || t.unread)
+		return beginRollout(r, p.source, p.gateways, t.Order, wanted.Emergency || t.homeUnread)
 	case isFinished(r) || !t.hasReports():
 		return r
 	}
 	if !isSettled(r, p.gateways) {
-		delete(t.settled, p.name)
-	} else if t.settled[p.name].IsZero() {
-		t.settled[p.name] = now
+		delete(t.settledSince, p.name)
+	} else if t.settledSince[p.name].IsZero() {
+		t.settledSince[p.name] = now
 	}
-	return advance(r, p.gateways, now, now.Sub(t.settled[p.name]) >= r.Newest.Soak)
+	return advanceRollout(r, p.gateways, now, now.Sub(t.settledSince[p.name]) >= r.Newest.Soak)
 }
 
-// write commits a rollout, or its end, and waits until it is served.
-func (t *Term) write(ctx context.Context, p policy, next *record.GlobalRollout) (err error) {
-	delete(t.settled, p.name)
+// commitRollout commits a rollout, or deletes it if next is nil. It then waits until the change is served.
+func (t *Term) commitRollout(ctx context.Context, p policy, next *record.GlobalRollout) (err error) {
+	delete(t.settledSince, p.name)
 	command := &store.GlobalCommand{Name: p.name, Expect: p.index}
 	if next != nil {
 		if command.Payload, err = record.Marshal(next); err != nil {
@@ -173,7 +174,8 @@ func (t *Term) write(ctx context.Context, p policy, next *record.GlobalRollout) 
 		t.Log.Info("a global policy has ended", "policy", p.name)
 	default:
 		t.Log.Info("rollout of a global policy", "policy", p.name, "generation", next.Newest.Attached.Policy.Generation,
-			"turn", turnOf(next), "waiting", len(next.Waiting), "failed", len(next.Failed), "finished", isFinished(next))
+			"turn", currentCluster(next), "waiting", len(next.Waiting), "failed", len(next.Failed),
+			"finished", isFinished(next))
 	}
 	return t.Pipeline.Await(ctx, result.Index)
 }

@@ -21,7 +21,7 @@ func TestClustersTakeTurns(t *testing.T) {
 	w.save(home, "p", blocking("/one", ""))
 	w.settle(fleetA)
 	w.blocks("/one", "a staging-1")
-	w.says("p", pending, "enforced in 1 of 3 clusters, by 1 of 3 Envoys. Not protected: Gateway a/default/gw: 1 of 1 "+
+	w.says("p", reasonPending, "enforced in 1 of 3 clusters, by 1 of 3 Envoys. Not protected: Gateway a/default/gw: 1 of 1 "+
 		"Envoys have not acknowledged it. Cluster a has its turn. Waiting: b")
 	w.answer(fleetA, true)
 	w.step(0)
@@ -32,7 +32,7 @@ func TestClustersTakeTurns(t *testing.T) {
 	w.blocks("/one", "a staging-1")
 	w.proxies[fleetA].Connected = true
 	w.settle()
-	w.says("p", programmed, "enforced in 3 of 3 clusters, by 3 of 3 Envoys")
+	w.says("p", reasonProgrammed, "enforced in 3 of 3 clusters, by 3 of 3 Envoys")
 }
 
 func TestAFailureStopsTheRolloutAndTakesOneFleetBack(t *testing.T) {
@@ -49,13 +49,13 @@ func TestAFailureStopsTheRolloutAndTakesOneFleetBack(t *testing.T) {
 		w.elect()
 		w.settle()
 		w.blocks("/one", "a b")
-		w.says("p", stopped, "Gateway a/default/gw: Envoy envoy "+says)
+		w.says("p", reasonStopped, "Gateway a/default/gw: Envoy envoy "+says)
 		w.changeCluster("a", func(c *store.Cluster) { c.Paused = true })
 		w.settle()
 		w.blocks("/two", "a/default/other b")
 		w.save(home, "p", blocking("/two", "soakSeconds: 11"))
 		w.settle()
-		w.says("p", programmed, "2 of 2 clusters")
+		w.says("p", reasonProgrammed, "2 of 2 clusters")
 	}
 }
 
@@ -103,7 +103,7 @@ func TestARejectedListenerHoldsTheRollout(t *testing.T) {
 	w.proxies[fleetA].Rejected = []xds.Rejection{{Type: resource.URLs[resource.Listener], Name: "a/default/gw/22"}}
 	w.settle()
 	w.blocks("/one", "a")
-	w.says("p", pending, "rejects a/default/gw/22")
+	w.says("p", reasonPending, "rejects a/default/gw/22")
 }
 
 func TestUnrelatedCrashesTakeNothingBack(t *testing.T) {
@@ -116,7 +116,7 @@ func TestUnrelatedCrashesTakeNothingBack(t *testing.T) {
 	w.proxies[fleetB].Proxy = "envoy"
 	w.crash(fleetA) // Its turn is long over.
 	w.settle()
-	w.says("p", programmed, "2 of 2 clusters")
+	w.says("p", reasonProgrammed, "2 of 2 clusters")
 }
 
 func TestALeaderWithAnotherHomeLiftsNothing(t *testing.T) {
@@ -128,7 +128,7 @@ func TestALeaderWithAnotherHomeLiftsNothing(t *testing.T) {
 		w.blocks("/one", "a")
 	}
 	w.incomplete = true
-	w.says("p", pending, "cluster dev has not been read yet")
+	w.says("p", reasonPending, "cluster dev has not been read yet")
 }
 
 func TestEndAndUnknown(t *testing.T) {
@@ -146,12 +146,12 @@ func TestEndAndUnknown(t *testing.T) {
 	w.save(home, "p", blocking("/one", "until: 2020-01-01T01:00:00+01:00"))
 	w.settle()
 	w.blocks("/one", "")
-	w.says("p", expired, "ended at 2020-01-01T00:00:00Z")
+	w.says("p", reasonExpired, "ended at 2020-01-01T00:00:00Z")
 }
 
 func TestANewGroupGivesNoTurns(t *testing.T) {
 	w := newWorld(t, "a", "b")
-	w.term.unread = true
+	w.term.homeUnread = true
 	w.save(home, "p", blocking("/one", ""))
 	w.step(0)
 	w.blocks("/one", "a b")
@@ -179,11 +179,11 @@ func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {
 	rejected := []xds.Rejection{{Type: resource.URLs[resource.Listener]}}
 	g := gateway{provisioned: true, pods: []string{"ready"}, proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
 	g.acks.Counted, g.acks.Acked = 1, 1
-	if got := g.current(); got != 1 {
+	if got := g.upToDateProxies(); got != 1 {
 		t.Errorf("beside a deleted pod, %d of 1 Envoys are current", got)
 	}
 	g.proxies[0].Proxy = "ready"
-	if g.current() != 0 {
+	if g.upToDateProxies() != 0 {
 		t.Error("a ready pod that rejects a listener is current")
 	}
 }
@@ -213,10 +213,10 @@ func TestGatewaysThatMayMissAddressesAreNamed(t *testing.T) {
 	}{
 		{block, "HTTP", nil, "", record.ReasonNotEnforced, "Not protected: Gateway a/default/gw: its Service has"},
 		{limit, "HTTP", nil, "", record.ReasonNotEnforced, "in 1 of 2 clusters, by 1 of 2 Envoys"},
-		{"rateLimits: [{requests: 1, per: Second}]", "HTTP", nil, "", programmed, "2 of 2 clusters"},
-		{block, "HTTP", &record.Infrastructure{Parameters: local}, "", programmed, "2 of 2 clusters"},
-		{block, "HTTP", balanced, "", programmed, "2 of 2 clusters"},
-		{fmt.Sprintf(byHeader, "X-User"), "HTTP", nil, "", programmed, "It sees headers as clients send them"},
+		{"rateLimits: [{requests: 1, per: Second}]", "HTTP", nil, "", reasonProgrammed, "2 of 2 clusters"},
+		{block, "HTTP", &record.Infrastructure{Parameters: local}, "", reasonProgrammed, "2 of 2 clusters"},
+		{block, "HTTP", balanced, "", reasonProgrammed, "2 of 2 clusters"},
+		{fmt.Sprintf(byHeader, "X-User"), "HTTP", nil, "", reasonProgrammed, "It sees headers as clients send them"},
 		{fmt.Sprintf(byHeader, "user_id"), "HTTP", nil, "", record.ReasonNotEnforced, "never reaches its rules"},
 		{block, "TCP", balanced, "", record.ReasonNotEnforced, "no X-Forwarded-For"},
 		{block, "HTTP", balanced, record.ReasonAddressesAssumed, record.ReasonNotEnforced, "last valid"},
@@ -231,7 +231,7 @@ func TestGatewaysThatMayMissAddressesAreNamed(t *testing.T) {
 		if c.problem != "" {
 			g.Problems = []record.Problem{{Condition: "Accepted", Reason: c.problem}}
 		}
-		w.serve(w.proxies[fleetA].gateway, replicatest.Encoded(t, g).Payload)
+		w.serve(w.proxies[fleetA].gateway, replicatest.EncodeContent(t, g).Payload)
 		w.save(home, "p", "global: {}, "+c.fields)
 		w.settle()
 		w.says("p", c.reason, c.says)

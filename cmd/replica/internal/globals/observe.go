@@ -10,48 +10,51 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// names returns the policies that have a rollout, or ask for one.
-func (c *Controller) names(home Home) []string {
+// policyNames returns the names of the global policies that have a rollout or need one.
+func (c *Controller) policyNames(home Home) []string {
 	state := c.Pipeline.Assembled()
 	names := state.GlobalNames()
 	for _, k := range state.PoliciesOf(home.Cluster, home.Namespace) {
-		if name, ok := home.PolicyName(k); ok && sourceIn(state, k).valid != nil && !slices.Contains(names, name) {
+		if name, ok := home.PolicyName(k); ok && readSource(state, k).valid != nil && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// policy is all that is known about one global policy.
+// policy holds the observed state of one global policy.
 type policy struct {
-	name     string
-	source   source
-	rollout  *record.GlobalRollout // nil = it has none
-	index    uint64                // of the rollout
-	gateways []gateway
-	unread   []string // selected clusters whose Gateways are not all known yet
-	crowded  bool     // there is no room for another rollout
+	name           string
+	source         policySource
+	rollout        *record.GlobalRollout // nil if the policy has no rollout
+	index          uint64                // the log index of the rollout's record
+	gateways       []gateway
+	unreadClusters []string // selected clusters whose Gateways are not all known yet
+	atPolicyLimit  bool     // maxPolicies is reached, so no further rollout can begin.
 }
 
-func (c *Controller) observe(home Home, name string) policy {
-	unread := serving.Unread(c.Store, c.Pipeline.IsComplete) // A cluster that is complete now is so in the state, too.
+func (c *Controller) observePolicy(home Home, name string) policy {
+	// Check this first, so that a cluster that counts as complete is also complete in the state read below.
+	unread := serving.IncompleteClusters(c.Store, c.Pipeline.IsComplete)
 	state := c.Pipeline.Assembled()
 	r, index, targets := state.GlobalRollout(name)
-	p := policy{name: name, source: sourceIn(state, home.keyOf(name)), rollout: r, index: index,
-		gateways: c.gatewaysOf(targets), crowded: len(state.GlobalNames()) >= maxPolicies}
+	p := policy{name: name, source: readSource(state, home.keyOf(name)), rollout: r, index: index,
+		gateways: c.gatewaysOf(targets), atPolicyLimit: len(state.GlobalNames()) >= maxPolicies}
 	if r == nil {
 		return p
 	}
 	if p.source.valid == nil && p.source.key != r.Source {
-		// This leader has another home. The version stays for as long as its object does, but takes no edits.
-		p.source = source{key: r.Source, withdrawn: sourceIn(state, r.Source).withdrawn, moved: true}
+		// This leader reads global policies from another namespace. The version stays in force while its object exists,
+		// but edits are ignored.
+		p.source = policySource{key: r.Source, withdrawn: readSource(state, r.Source).withdrawn, homeMoved: true}
 	}
-	p.source.withdrawn = p.source.withdrawn && !slices.Contains(unread, r.Source.Cluster) // Unknown is not absent.
-	p.unread = slices.DeleteFunc(unread, func(cluster string) bool {
+	// An object that is missing from an unread cluster may still exist.
+	p.source.withdrawn = p.source.withdrawn && !slices.Contains(unread, r.Source.Cluster)
+	p.unreadClusters = slices.DeleteFunc(unread, func(cluster string) bool {
 		entry, _ := c.Store.Cluster(cluster)
 		return !assemble.SelectsCluster(&r.Newest, cluster, entry.Labels)
 	})
-	p.excuse(state)
+	p.assignBlame(state)
 	return p
 }
 
@@ -64,7 +67,8 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 			behindService: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}
 	proxies := map[string][]xds.Report{}
-	for _, r := range c.Reports() { // They are read last, so that they have the rejections which the ACKs pass over.
+	// Read the reports last, so that they include every rejection that the ACKed indexes have skipped.
+	for _, r := range c.Reports() {
 		proxies[r.Fleet] = append(proxies[r.Fleet], r)
 	}
 	for i, g := range out {
@@ -73,10 +77,10 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 	return out
 }
 
-// excuse sets gateway.excused, if there is a rejection to blame a policy for. Emergencies are blamed last, and
-// otherwise the policy that has changed last is blamed first.
-func (p *policy) excuse(state *assemble.State) {
-	if !slices.ContainsFunc(p.gateways, func(g gateway) bool { return g.rejection() != "" }) {
+// assignBlame sets gateway.otherPolicyBlamed, if a proxy has rejected the global policies. Emergency policies are
+// blamed last. Otherwise the most recently changed policy is blamed first.
+func (p *policy) assignBlame(state *assemble.State) {
+	if !slices.ContainsFunc(p.gateways, func(g gateway) bool { return g.describeRejection() != "" }) {
 		return
 	}
 	for _, name := range state.GlobalNames() {
@@ -89,8 +93,8 @@ func (p *policy) excuse(state *assemble.State) {
 			first = urgent
 		}
 		for i, g := range p.gateways {
-			if first && isTrying(other, g) {
-				p.gateways[i].excused = true
+			if first && runsNewVersion(other, g) {
+				p.gateways[i].otherPolicyBlamed = true
 			}
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns the records of the rollouts as they would end if some records had newer contents. nil stands for a
-// deletion in both. It is for plans.
+// Preview returns the rollout records that would result from the changed records in newer, once the rollouts have
+// finished. In both maps, nil means a deletion. The planner uses it.
 func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Content,
 	now time.Time) (map[record.Key]*record.Content, error) {
 	out := map[record.Key]*record.Content{}
@@ -27,7 +27,7 @@ func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Conte
 			}
 		}
 		s, key := sourceOf(k, &p), record.Key{Kind: record.KindGlobal, Name: name}
-		if wanted := s.wanted(nil, now); wanted != nil {
+		if wanted := s.wantedVersion(nil, now); wanted != nil {
 			payload, err := record.Marshal(record.GlobalRollout{Source: k, Newest: *wanted})
 			if err != nil {
 				return nil, err
@@ -40,29 +40,31 @@ func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Conte
 	return out, nil
 }
 
-// Foretell says what would become of a global policy in a state that includes its Preview. reason is set if it would
-// not be enforced. Both results are empty for an invalid policy, whose conditions tell.
-func Foretell(home Home, order []string, state *assemble.State, k record.Key, now time.Time) (reason, message string) {
+// PredictStatus describes the effect that a global policy would have. state must include the result of Preview. reason
+// is set if the policy would not be enforced. Both results are empty for an invalid policy, because its conditions
+// already report the problem.
+func PredictStatus(home Home, order []string, state *assemble.State, k record.Key,
+	now time.Time) (reason, message string) {
 	name, ok := home.PolicyName(k)
 	if !ok {
-		return notAllowed, home.Misplaced()
+		return reasonNotAllowed, home.MisplacedMessage()
 	}
-	p := policy{source: sourceIn(state, k), crowded: len(state.GlobalNames()) > maxPolicies}
+	p := policy{source: readSource(state, k), atPolicyLimit: len(state.GlobalNames()) > maxPolicies}
 	wanted := p.source.valid
-	if p.source.emptied {
-		return invalid, lacksGlobal
+	if p.source.lostGlobal {
+		return reasonInvalid, lostGlobalMessage
 	}
 	if wanted == nil {
 		return "", ""
 	}
-	if p.crowded || hasEnded(wanted, now) {
+	if p.atPolicyLimit || hasEnded(wanted, now) {
 		v := p.describe(now)
 		return v.reason, v.message
 	}
 	_, _, all := state.GlobalRollout(name)
 	var clusters []string
 	for _, target := range all {
-		if !(gateway{GlobalTarget: target}).isGuardedBy(wanted) {
+		if !(gateway{GlobalTarget: target}).isSubjectTo(wanted) {
 			continue
 		}
 		if why := target.WrongInput(wanted.Attached.Guard, false); why != "" {
@@ -79,5 +81,5 @@ func Foretell(home Home, order []string, state *assemble.State, k record.Key, no
 	if wanted.Emergency {
 		how = "all at once"
 	}
-	return "", message + ", and reaches these clusters " + how + ": " + some(slices.Compact(clusters), ", ", 50)
+	return "", message + ", and reaches these clusters " + how + ": " + joinAtMost(slices.Compact(clusters), ", ", 50)
 }

@@ -72,7 +72,7 @@ func (h *history) act() {
 	case 5, 6:
 		at := pick(h, Home{cluster, home.Namespace}, Home{home.Cluster, "tenant"})
 		h.save(at, "p", blocking("/member", "emergency: true"))
-		if h.programmed(at.keyOf("p")).Reason != notAllowed {
+		if h.programmed(at.keyOf("p")).Reason != reasonNotAllowed {
 			h.t.Fatalf("a member's policy says %+v", h.programmed(at.keyOf("p")))
 		}
 	case 7, 8, 9:
@@ -119,7 +119,7 @@ func (h *history) lead() {
 			reached[p.gateway.Cluster] = true
 		}
 	}
-	if len(reached) > 1 || len(reached) == 1 && (len(old.Failed) > 0 || behind[turnOf(old)]) {
+	if len(reached) > 1 || len(reached) == 1 && (len(old.Failed) > 0 || behind[currentCluster(old)]) {
 		h.t.Fatalf("the rollout reaches %v after %v, with the failures %v", reached, old.Reached, old.Failed)
 	}
 }
@@ -149,7 +149,7 @@ func (h *history) checkCopies() {
 	entry, _ := h.DB.Cluster(cluster)
 	if r, _, _ := h.state.GlobalRollout("p"); r != nil && assemble.RolloutWithin(r, cluster, entry.Labels) != nil {
 		edge.Apply([]assemble.Change{{Key: record.Key{Kind: record.KindGlobal, Name: "p"},
-			Cur: &assemble.Content{Content: *replicatest.Encoded(h.t,
+			Cur: &assemble.Content{Content: *replicatest.EncodeContent(h.t,
 				assemble.RolloutWithin(r, cluster, entry.Labels))}}})
 	}
 	if want := extensionIn(h.state, fleet); extensionIn(started, fleet) != want || extensionIn(edge, fleet) != want {
@@ -176,7 +176,7 @@ func TestRandomRollouts(t *testing.T) {
 			}
 			h.save(home, "p", blocking("/last", ""))
 			h.settle()
-			h.says("p", programmed, fmt.Sprintf("by %d of %[1]d Envoys", len(h.proxies)))
+			h.says("p", reasonProgrammed, fmt.Sprintf("by %d of %[1]d Envoys", len(h.proxies)))
 		})
 	}
 }

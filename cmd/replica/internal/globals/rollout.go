@@ -13,16 +13,18 @@ import (
 
 // The functions of this file decide the steps of a rollout. They are pure, and leave their arguments unchanged.
 
-// begin returns the rollout of a new version, in which each fleet still has what it had. old may be nil, or unfinished.
-// Only clusters in which the version changes something wait for a turn, and none does if atOnce is set.
-func begin(old *record.GlobalRollout, from source, all []gateway, order []string, atOnce bool) *record.GlobalRollout {
+// beginRollout returns the initial rollout of a new version, in which each fleet still runs its previous version. old
+// may be nil or unfinished. Only clusters in which the version changes something get a stage of their own. If atOnce is
+// set, no cluster waits.
+func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, order []string,
+	atOnce bool) *record.GlobalRollout {
 	r := &record.GlobalRollout{Source: from.key, Newest: *from.valid, Before: map[string]string{"": ""}}
 	if old != nil {
 		keepVersions(r, old, all)
 	}
 	for _, g := range all {
-		unproven := old != nil && turnOf(old) == g.Cluster
-		if !atOnce && (changes(r, g) || unproven) {
+		unproven := old != nil && currentCluster(old) == g.Cluster
+		if !atOnce && (changesChecks(r, g) || unproven) {
 			r.Waiting = append(r.Waiting, g.Cluster)
 		}
 	}
@@ -31,7 +33,7 @@ func begin(old *record.GlobalRollout, from source, all []gateway, order []string
 	return r
 }
 
-// keepVersions fills in what each fleet runs under an earlier rollout.
+// keepVersions records in r the version that each fleet runs under the previous rollout.
 func keepVersions(r, old *record.GlobalRollout, all []gateway) {
 	keep := func(cluster, fleet string, p *record.GlobalPolicy) {
 		if idOf(r.VersionBefore(cluster, fleet)) == idOf(p) {
@@ -62,47 +64,48 @@ func idOf(p *record.GlobalPolicy) string {
 
 func isFinished(r *record.GlobalRollout) bool { return len(r.Before) == 0 }
 
-// turnOf returns the cluster that has its turn, "" = none.
-func turnOf(r *record.GlobalRollout) string {
+// currentCluster returns the cluster whose stage is in progress, or "" if there is none.
+func currentCluster(r *record.GlobalRollout) string {
 	if len(r.Reached) == 0 {
 		return ""
 	}
 	return r.Reached[len(r.Reached)-1]
 }
 
-// changes reports whether a rollout gives a Gateway other checks than it had.
-func changes(r *record.GlobalRollout, g gateway) bool {
+// changesChecks reports whether a rollout changes the checks that a Gateway enforces.
+func changesChecks(r *record.GlobalRollout, g gateway) bool {
 	return !sameChecks(r.VersionBefore(g.Cluster, g.Fleet), &r.Newest, g)
 }
 
 // sameChecks reports whether two versions, which may be nil, have the same effect on a Gateway.
 func sameChecks(a, b *record.GlobalPolicy, g gateway) bool {
-	if !g.isGuardedBy(a) || !g.isGuardedBy(b) {
-		return g.isGuardedBy(a) == g.isGuardedBy(b)
+	if !g.isSubjectTo(a) || !g.isSubjectTo(b) {
+		return g.isSubjectTo(a) == g.isSubjectTo(b)
 	}
 	return slices.EqualFunc(a.Filters, b.Filters, bytes.Equal)
 }
 
-// isTrying reports whether a Gateway is served a version that is new to it, and from which it can go back.
-func isTrying(r *record.GlobalRollout, g gateway) bool {
-	return !isFinished(r) && r.Failed[g.Fleet] == "" && !slices.Contains(r.Waiting, g.Cluster) && changes(r, g)
+// runsNewVersion reports whether an unfinished rollout serves a Gateway a changed version, which can still be reverted.
+func runsNewVersion(r *record.GlobalRollout, g gateway) bool {
+	return !isFinished(r) && r.Failed[g.Fleet] == "" && !slices.Contains(r.Waiting, g.Cluster) && changesChecks(r, g)
 }
 
-// lateCrashes is how long a turn may overrun its soak before crashes elsewhere stop counting against the policy.
-const lateCrashes = 2 * time.Minute
+// crashGracePeriod is how long after a stage's soak time a crash in an earlier cluster still counts against the policy.
+const crashGracePeriod = 2 * time.Minute
 
-// failures returns the fleets that must run their earlier version, with the reasons. A crash counts only in a cluster
-// that has had a turn: in an emergency, the attack is its more likely cause.
-func failures(r *record.GlobalRollout, all []gateway, now time.Time) map[string]string {
+// failedFleets returns the fleets that must revert to their earlier version, with the reasons. A crash counts only in a
+// cluster whose stage has begun. An emergency rollout has no stages, and there the attack is the more likely cause of a
+// crash.
+func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[string]string {
 	out, halted := map[string]string{}, isStopped(r, all)
-	recent := now.Before(time.Unix(r.Since, 0).Add(r.Newest.Soak + lateCrashes))
+	recent := now.Before(time.Unix(r.Since, 0).Add(r.Newest.Soak + crashGracePeriod))
 	for _, g := range all {
-		why, trying := r.Failed[g.Fleet], isTrying(r, g)
-		if trying && !g.excused {
-			why = g.rejection()
+		why, trying := r.Failed[g.Fleet], runsNewVersion(r, g)
+		if trying && !g.otherPolicyBlamed {
+			why = g.describeRejection()
 		}
-		if trying && (recent && slices.Contains(r.Reached, g.Cluster) || !halted && turnOf(r) == g.Cluster) {
-			why = cmp.Or(why, g.crashDuring(r))
+		if trying && (recent && slices.Contains(r.Reached, g.Cluster) || !halted && currentCluster(r) == g.Cluster) {
+			why = cmp.Or(why, g.describeCrash(r))
 		}
 		if why != "" {
 			out[g.Fleet] = why
@@ -116,48 +119,52 @@ func isStopped(r *record.GlobalRollout, all []gateway) bool {
 	return slices.ContainsFunc(all, func(g gateway) bool { return r.Failed[g.Fleet] != "" && !g.skipped })
 }
 
-// isSettled reports whether all proxies that have their turn run the newest version. Without turns, that is all.
+// isSettled reports whether all proxies in the current stage run the newest version. A rollout without stages considers
+// all proxies.
 func isSettled(r *record.GlobalRollout, all []gateway) bool {
-	turn := turnOf(r)
+	turn := currentCluster(r)
 	if turn == "" && len(r.Waiting) > 0 {
 		return true
 	}
 	return !isStopped(r, all) && !slices.ContainsFunc(all, func(g gateway) bool {
-		concerned := turn == g.Cluster && g.isGuardedBy(&r.Newest) || cmp.Or(turn, g.Cluster) == g.Cluster && changes(r, g)
+		concerned := turn == g.Cluster && g.isSubjectTo(&r.Newest) ||
+			cmp.Or(turn, g.Cluster) == g.Cluster && changesChecks(r, g)
 		return concerned && !g.skipped && !g.Outdated &&
-			(g.acks.Early || g.current() < g.acks.Counted || g.hasLost(r.Crashes))
+			(g.acks.Early || g.upToDateProxies() < g.acks.Counted || g.hasLostProxy(r.Crashes))
 	})
 }
 
-// advance returns the next state of an unfinished rollout, or r if there is none yet. soaked means that it has been
-// settled for long enough.
-func advance(r *record.GlobalRollout, all []gateway, now time.Time, soaked bool) *record.GlobalRollout {
+// advanceRollout returns the next state of an unfinished rollout, or r if the rollout cannot advance yet. soaked means
+// that the rollout has been settled for its soak time.
+func advanceRollout(r *record.GlobalRollout, all []gateway, now time.Time, soaked bool) *record.GlobalRollout {
 	next := *r
-	next.Failed = failures(r, all, now)
+	next.Failed = failedFleets(r, all, now)
 	switch {
 	case !maps.Equal(next.Failed, r.Failed):
-	case !isSettled(r, all) || !soaked && turnOf(r) != "":
+	case !isSettled(r, all) || !soaked && currentCluster(r) != "":
 		return r
 	case len(r.Waiting) > 0:
 		next.Reached, next.Waiting = append(slices.Clip(r.Reached), r.Waiting[0]), r.Waiting[1:]
 		next.Since, next.Crashes = now.Unix(), countCrashes(&next, all)
 	case len(r.Failed) == 0:
 		next = record.GlobalRollout{Source: r.Source, Newest: r.Newest}
-	case turnOf(r) == "":
+	case currentCluster(r) == "":
 		return r
-	default: // Fleets of skipped clusters keep their earlier version, but further crashes are not the policy's.
+	default:
+		// Failed fleets in skipped clusters keep their earlier version. Later crashes are not blamed on the policy.
 		next.Reached, next.Crashes = nil, nil
 	}
 	return &next
 }
 
-// countCrashes returns record.GlobalRollout.Crashes for a turn that begins. Counting needs no clock of any pod.
+// countCrashes returns record.GlobalRollout.Crashes for a new stage. Comparing counts avoids relying on the pods'
+// clocks.
 func countCrashes(r *record.GlobalRollout, all []gateway) map[string]int {
 	out := map[string]int{}
 	for _, g := range all {
 		for _, p := range g.proxies {
-			if g.Cluster == turnOf(r) && p.Connected || p.Crashes != nil && slices.Contains(r.Reached, g.Cluster) {
-				out[proxyKey(p)] = crashesOf(p)
+			if g.Cluster == currentCluster(r) && p.Connected || p.Crashes != nil && slices.Contains(r.Reached, g.Cluster) {
+				out[proxyKey(p)] = crashCount(p)
 			}
 		}
 	}

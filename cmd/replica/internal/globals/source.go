@@ -13,10 +13,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Home is the one namespace whose AccessPolicies may be global. Its zero value means that it is not known.
+// Home is the only namespace whose AccessPolicies may be global. The zero value means that the namespace is unknown.
 type Home struct{ Cluster, Namespace string }
 
-// ParseHome reads CLUSTER/NAMESPACE.
+// ParseHome parses text of the form CLUSTER/NAMESPACE.
 func ParseHome(text string) (Home, error) {
 	cluster, namespace, _ := strings.Cut(text, "/")
 	if cluster == "" || len(validation.IsDNS1123Label(namespace)) > 0 {
@@ -25,7 +25,8 @@ func ParseHome(text string) (Home, error) {
 	return Home{cluster, namespace}, nil
 }
 
-// PolicyName returns the name of the AccessPolicy that has a record, and false unless it is one of this namespace.
+// PolicyName returns the name of the AccessPolicy with the record key k. It returns false unless k is an AccessPolicy
+// in the home namespace.
 func (h Home) PolicyName(k record.Key) (string, bool) {
 	if k.Kind != record.KindPolicy {
 		return "", false
@@ -39,8 +40,8 @@ func (h Home) keyOf(policy string) record.Key {
 		Name: record.Join(record.AccessPolicy, policy)}
 }
 
-// Misplaced returns why a global policy elsewhere has no effect.
-func (h Home) Misplaced() string {
+// MisplacedMessage explains why a global policy outside the home namespace has no effect.
+func (h Home) MisplacedMessage() string {
 	if h.Cluster == "" {
 		return "the home cluster is no member cluster, so no global policy is read: set --global-policies-from"
 	}
@@ -48,40 +49,42 @@ func (h Home) Misplaced() string {
 		", so this one has no effect: move it there, or replace global with targetRefs"
 }
 
-// source is what the object of a policy asks for. If it is neither valid nor withdrawn, the last good version stays.
-type source struct {
+// policySource describes the AccessPolicy object behind a global policy. If the object is neither valid nor withdrawn,
+// the last good version stays in force.
+type policySource struct {
 	key       record.Key
 	valid     *record.GlobalPolicy
-	withdrawn bool // the object is deleted, or is a valid policy with targets
-	// emptied means that it has neither global nor targets. The API server drops a field whose last line is deleted.
-	emptied bool
-	moved   bool // global policies count in another namespace now
+	withdrawn bool // The object is deleted, or is now a valid policy with targetRefs.
+	// lostGlobal means that the object has neither spec.global nor targetRefs. This happens when a user deletes the
+	// last line under spec.global, because the API server then drops the field.
+	lostGlobal bool
+	homeMoved  bool // Global policies are now read from another namespace.
 }
 
-// sourceIn reads the record of an AccessPolicy, which need not exist.
-func sourceIn(state *assemble.State, k record.Key) source {
+// readSource reads the record of an AccessPolicy, which need not exist.
+func readSource(state *assemble.State, k record.Key) policySource {
 	served, _ := state.InEffect("", k)
 	if p, ok := served.Value.(*record.Policy); ok {
 		return sourceOf(k, p)
 	}
-	return source{key: k, withdrawn: !slices.Contains(state.PoliciesOf(k.Cluster, k.Namespace), k)}
+	return policySource{key: k, withdrawn: !slices.Contains(state.PoliciesOf(k.Cluster, k.Namespace), k)}
 }
 
-func sourceOf(k record.Key, p *record.Policy) source {
-	out := source{key: k}
+func sourceOf(k record.Key, p *record.Policy) policySource {
+	out := policySource{key: k}
 	switch {
 	case slices.ContainsFunc(p.Problems, func(q record.Problem) bool { return q.Condition == "Accepted" }):
 	case p.Global == nil:
 		out.withdrawn = len(p.Targets) > 0
-		out.emptied = !out.withdrawn
+		out.lostGlobal = !out.withdrawn
 	case p.Global.ID != "":
 		out.valid = p.Global
 	}
 	return out
 }
 
-// wanted returns the version that all clusters are to run in the end, nil = none. r may be nil.
-func (s source) wanted(r *record.GlobalRollout, now time.Time) *record.GlobalPolicy {
+// wantedVersion returns the version that all clusters should eventually run, or nil if there is none. r may be nil.
+func (s policySource) wantedVersion(r *record.GlobalRollout, now time.Time) *record.GlobalPolicy {
 	p := s.valid
 	if p == nil && r != nil && !s.withdrawn {
 		p = &r.Newest

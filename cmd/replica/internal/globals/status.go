@@ -16,17 +16,17 @@ import (
 
 // The reasons of the condition Programmed.
 const (
-	programmed = "Programmed"
-	pending    = "Pending"
-	stopped    = "Stopped"
-	expired    = "Expired"
-	invalid    = "Invalid"
-	notAllowed = "NotAllowed"
+	reasonProgrammed = "Programmed"
+	reasonPending    = "Pending"
+	reasonStopped    = "Stopped"
+	reasonExpired    = "Expired"
+	reasonInvalid    = "Invalid"
+	reasonNotAllowed = "NotAllowed"
 )
 
-const lacksGlobal = "it has lost the field global (write global: {}, or delete the policy to end it)"
+const lostGlobalMessage = "it has lost the field global (write global: {}, or delete the policy to end it)"
 
-// verdict is the condition Programmed, or why one Gateway is not protected.
+// verdict is the reason and message of the Programmed condition, or of one unprotected Gateway.
 type verdict struct{ reason, message string }
 
 // Complete adds the condition Programmed to the status of a global policy, and returns any other status unchanged. Only
@@ -36,16 +36,16 @@ func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.Po
 		return s
 	}
 	home := c.Home()
-	v, types := verdict{notAllowed, home.Misplaced()}, []string{"Accepted", programmed}
-	if p := c.observe(home, s.Object.Name); p.source.key == k {
-		v, types = p.describe(time.Now()), []string{programmed}
+	v, types := verdict{reasonNotAllowed, home.MisplacedMessage()}, []string{"Accepted", reasonProgrammed}
+	if p := c.observePolicy(home, s.Object.Name); p.source.key == k {
+		v, types = p.describe(time.Now()), []string{reasonProgrammed}
 	}
 	s.Unserved = new(*s.Unserved)
 	s.Unserved.Conditions = slices.Clone(s.Unserved.Conditions)
 	for _, typ := range types {
 		condition := metav1.Condition{Type: typ, Status: metav1.ConditionFalse, Reason: v.reason,
 			Message: assemble.Limit(v.message), ObservedGeneration: s.Object.Generation}
-		if v.reason == programmed {
+		if v.reason == reasonProgrammed {
 			condition.Status = metav1.ConditionTrue
 		}
 		s.Unserved.Conditions = append(slices.DeleteFunc(s.Unserved.Conditions,
@@ -54,97 +54,101 @@ func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.Po
 	return s
 }
 
-// RollsOut reports whether the result of Complete for a global policy depends on proxies.
+// RollsOut reports whether a global policy is subject to a rollout, so that the result of Complete depends on proxies.
 func (c *Controller) RollsOut(k record.Key, s assemble.PolicyStatus) bool {
 	home := c.Home()
 	r, _, _ := c.Pipeline.Assembled().GlobalRollout(s.Object.Name)
 	return k == home.keyOf(s.Object.Name) || r != nil && r.Source == k
 }
 
-// describe says whether all are protected.
+// describe returns the policy's Programmed condition, which says whether all selected Gateways are protected.
 func (p policy) describe(now time.Time) verdict {
 	valid, r := p.source.valid, p.rollout
 	switch {
 	case valid != nil && hasEnded(valid, now):
-		return verdict{expired, "it ended at " + endOf(valid) + ": delete it, or change global.until"}
+		return verdict{reasonExpired, "it ended at " + formatExpiry(valid) + ": delete it, or change global.until"}
 	case valid == nil && r == nil:
-		return verdict{invalid, "it is invalid, and no version of it is in force"}
-	case r == nil && p.crowded:
+		return verdict{reasonInvalid, "it is invalid, and no version of it is in force"}
+	case r == nil && p.atPolicyLimit:
 		return verdict{record.ReasonNotEnforced, fmt.Sprintf("%d global policies are in force, which is the limit: "+
 			"delete one, or add these checks to one", maxPolicies)}
 	case p.source.withdrawn || valid != nil && (r == nil || valid.ID != r.Newest.ID):
-		return verdict{pending, "the leader has not begun to roll this version out"}
-	case p.source.moved:
-		return p.stays(notAllowed, "global policies no longer count in this namespace")
-	case p.source.emptied:
-		return p.stays(invalid, lacksGlobal)
+		return verdict{reasonPending, "the leader has not begun to roll this version out"}
+	case p.source.homeMoved:
+		return p.describeLastGood(reasonNotAllowed, "global policies no longer count in this namespace")
+	case p.source.lostGlobal:
+		return p.describeLastGood(reasonInvalid, lostGlobalMessage)
 	case valid == nil:
-		return p.stays(invalid, "this version is invalid")
+		return p.describeLastGood(reasonInvalid, "this version is invalid")
 	}
-	return p.progress()
+	return p.describeProgress()
 }
 
-// stays describes a policy whose last good version is in force.
-func (p policy) stays(reason, why string) verdict {
+// describeLastGood describes a policy whose last good version is in force.
+func (p policy) describeLastGood(reason, why string) verdict {
 	return verdict{reason, fmt.Sprintf("%s, so generation %d stays: %s", why, p.rollout.Newest.Attached.Policy.Generation,
-		p.progress().message)}
+		p.describeProgress().message)}
 }
 
-func endOf(p *record.GlobalPolicy) string { return time.Unix(p.Until, 0).UTC().Format(time.RFC3339) }
-
-// census counts what the newest version of a rollout protects.
-type census struct {
-	clusters          map[string]bool // those with a selected Gateway: whether all of these are protected
-	protected, envoys int
-	unselected        int       // Gateways
-	rewriting         int       // routes of the selected Gateways that rewrite paths
-	eastWest          []string  // Gateways with an east-west listener that the policy's selectors match
-	lapses            []verdict // the gravest first
+func formatExpiry(p *record.GlobalPolicy) string {
+	return time.Unix(p.Until, 0).UTC().Format(time.RFC3339)
 }
 
-func count(r *record.GlobalRollout, all []gateway) census {
-	c := census{clusters: map[string]bool{}}
+// coverage counts the clusters, Gateways and Envoys that the newest version of a policy protects.
+type coverage struct {
+	// clusters has each cluster with a selected Gateway. The value says whether all selected Gateways in the cluster
+	// are protected.
+	clusters                map[string]bool
+	protectedEnvoys, envoys int
+	unselectedGateways      int       // Gateways to which the policy does not apply
+	rewritingRoutes         int       // routes of the selected Gateways that rewrite paths
+	eastWest                []string  // Gateways with an east-west listener that the policy's selectors match
+	gaps                    []verdict // why Gateways are unprotected, most severe first
+}
+
+func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
+	c := coverage{clusters: map[string]bool{}}
 	for _, g := range all {
 		if g.EastWest && g.IsSelectedBy(&r.Newest) {
 			c.eastWest = append(c.eastWest, g.Fleet)
 		}
-		if !g.isGuardedBy(&r.Newest) && r.Failed[g.Fleet] == "" {
-			c.unselected++
+		if !g.isSubjectTo(&r.Newest) && r.Failed[g.Fleet] == "" {
+			c.unselectedGateways++
 			continue
 		}
-		c.rewriting += g.Rewriting
-		protected, why := protection(r, g)
-		c.protected, c.envoys = c.protected+protected, c.envoys+g.acks.Counted
+		c.rewritingRoutes += g.Rewriting
+		protected, why := protectedEnvoys(r, g)
+		c.protectedEnvoys, c.envoys = c.protectedEnvoys+protected, c.envoys+g.acks.Counted
 		whole, seen := c.clusters[g.Cluster]
 		c.clusters[g.Cluster] = (whole || !seen) && why == nil
 		if why != nil && why.message != "" {
-			c.lapses = append(c.lapses, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
+			c.gaps = append(c.gaps, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
 		}
 	}
-	gravity := []string{stopped, record.ReasonNotEnforced, pending}
-	slices.SortStableFunc(c.lapses, func(a, b verdict) int {
+	gravity := []string{reasonStopped, record.ReasonNotEnforced, reasonPending}
+	slices.SortStableFunc(c.gaps, func(a, b verdict) int {
 		return slices.Index(gravity, a.reason) - slices.Index(gravity, b.reason)
 	})
 	return c
 }
 
-// protection returns how many Envoys of a Gateway run the newest version, and why that is not enough, nil = it is. A
-// Gateway that only waits for its turn has no message.
-func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
+// protectedEnvoys returns how many Envoys of a Gateway run the newest version, and why the Gateway is not fully
+// protected. why is nil if the Gateway is protected, and has no message if the Gateway only waits for its stage.
+func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 	wrongInput := g.WrongInput(r.Newest.Attached.Guard, g.behindService)
-	switch rejection := g.rejection(); {
+	switch rejection := g.describeRejection(); {
 	case r.Failed[g.Fleet] != "":
-		return 0, &verdict{stopped, r.Failed[g.Fleet] + ", so it has gone back"}
+		return 0, &verdict{reasonStopped, r.Failed[g.Fleet] + ", so it has gone back"}
 	case !sameChecks(r.VersionOf(g.Cluster, g.Fleet), &r.Newest, g):
-		return 0, &verdict{reason: pending}
+		return 0, &verdict{reason: reasonPending}
 	case g.Outdated:
 		return 0, &verdict{record.ReasonNotEnforced, "its Envoys run an earlier version of it: see its status"}
 	case rejection != "":
-		return g.current(), &verdict{record.ReasonNotEnforced, rejection}
+		return g.upToDateProxies(), &verdict{record.ReasonNotEnforced, rejection}
 	case g.acks.Counted == 0 && !g.provisioned:
-		return 0, &verdict{pending, "none of its Envoys is connected"}
-	case g.current() < g.acks.Counted:
-		return g.current(), &verdict{pending, g.lag()}
+		return 0, &verdict{reasonPending, "none of its Envoys is connected"}
+	case g.upToDateProxies() < g.acks.Counted:
+		return g.upToDateProxies(), &verdict{reasonPending, g.describeLag()}
 	case wrongInput != "":
 		return 0, &verdict{record.ReasonNotEnforced, wrongInput}
 	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
@@ -155,69 +159,69 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 	return g.acks.Counted, nil
 }
 
-// progress describes the rollout of a version.
-func (p policy) progress() verdict {
-	r, c := p.rollout, count(p.rollout, p.gateways)
-	for _, cluster := range p.unread {
+// describeProgress describes the rollout of a version.
+func (p policy) describeProgress() verdict {
+	r, c := p.rollout, measureCoverage(p.rollout, p.gateways)
+	for _, cluster := range p.unreadClusters {
 		c.clusters[cluster] = false
-		c.lapses = append(c.lapses, verdict{pending, "cluster " + cluster + " has not been read yet"})
+		c.gaps = append(c.gaps, verdict{reasonPending, "cluster " + cluster + " has not been read yet"})
 	}
 	reason, parts := "", []string{c.summary(&r.Newest)}
 	if len(c.clusters) == 0 {
 		parts[0] = "this version applies to no Gateway, so the earlier one is being withdrawn"
 	}
-	if len(c.lapses) > 0 {
+	if len(c.gaps) > 0 {
 		var each []string
-		for _, l := range c.lapses {
+		for _, l := range c.gaps {
 			each = append(each, l.message)
 		}
-		reason, parts = c.lapses[0].reason, append(parts, "Not protected: "+some(each, "; ", 10))
+		reason, parts = c.gaps[0].reason, append(parts, "Not protected: "+joinAtMost(each, "; ", 10))
 	}
-	if turn := turnOf(r); turn != "" {
-		reason, parts = cmp.Or(reason, pending), append(parts, "Cluster "+turn+" has its turn")
+	if turn := currentCluster(r); turn != "" {
+		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Cluster "+turn+" has its turn")
 	}
 	if len(r.Waiting) > 0 {
-		reason, parts = cmp.Or(reason, pending), append(parts, "Waiting: "+some(r.Waiting, ", ", 50))
+		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Waiting: "+joinAtMost(r.Waiting, ", ", 50))
 	}
-	if reason == stopped {
+	if reason == reasonStopped {
 		parts = append(parts, "To try again, edit the policy")
 	}
 	if reason == "" && len(c.clusters) == 0 {
 		return verdict{assemble.ReasonNotServed, "it applies to no Gateway: check its selectors against the labels " +
 			"of the clusters and Gateways"}
 	}
-	return verdict{cmp.Or(reason, programmed), strings.Join(parts, ". ")}
+	return verdict{cmp.Or(reason, reasonProgrammed), strings.Join(parts, ". ")}
 }
 
-func (c census) summary(p *record.GlobalPolicy) string {
+func (c coverage) summary(p *record.GlobalPolicy) string {
 	verb := "enforced"
 	if p.Attached.Guard.Reports {
 		verb = "reporting only,"
 	}
 	whole := slices.DeleteFunc(slices.Collect(maps.Values(c.clusters)), func(protected bool) bool { return !protected })
-	text := fmt.Sprintf("%s in %d of %d clusters, by %d of %d Envoys", verb, len(whole), len(c.clusters), c.protected,
-		c.envoys)
+	text := fmt.Sprintf("%s in %d of %d clusters, by %d of %d Envoys", verb, len(whole), len(c.clusters),
+		c.protectedEnvoys, c.envoys)
 	if p.Until != 0 {
-		text += ", until " + endOf(p)
+		text += ", until " + formatExpiry(p)
 	}
-	if c.unselected > 0 {
-		text += fmt.Sprintf(". Gateways that it does not apply to: %d", c.unselected)
+	if c.unselectedGateways > 0 {
+		text += fmt.Sprintf(". Gateways that it does not apply to: %d", c.unselectedGateways)
 	}
 	hasPaths := func(r record.AccessRule) bool { return len(r.Paths) > 0 }
-	if c.rewriting > 0 && slices.ContainsFunc(p.Attached.Guard.Rules, hasPaths) {
-		text += fmt.Sprintf(". Routes that rewrite paths after its rules: %d", c.rewriting)
+	if c.rewritingRoutes > 0 && slices.ContainsFunc(p.Attached.Guard.Rules, hasPaths) {
+		text += fmt.Sprintf(". Routes that rewrite paths after its rules: %d", c.rewritingRoutes)
 	}
 	if h := p.Attached.Guard.Headers; h != nil && len(h.Reads) > 0 {
 		text += ". It sees headers as clients send them, before any login sets one"
 	}
 	if len(c.eastWest) > 0 {
-		text += ". It does not apply to the east-west listeners of " + some(c.eastWest, ", ", 10)
+		text += ". It does not apply to the east-west listeners of " + joinAtMost(c.eastWest, ", ", 10)
 	}
 	return text
 }
 
-// some joins the first texts, and counts the others.
-func some(texts []string, separator string, most int) string {
+// joinAtMost joins at most the given number of texts, and appends "and N more" for the rest.
+func joinAtMost(texts []string, separator string, most int) string {
 	if len(texts) <= most {
 		return strings.Join(texts, separator)
 	}

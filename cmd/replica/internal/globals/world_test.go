@@ -32,7 +32,7 @@ var home = Home{replicatest.Cluster, "fleetgate-system"}
 
 // world is a leader with a real store, compiler and assembly. Each Gateway has one simulated proxy.
 type world struct {
-	*replicatest.Committed
+	*replicatest.Store
 	t          *testing.T
 	events     <-chan store.Event
 	state      *assemble.State
@@ -53,9 +53,9 @@ type proxy struct {
 }
 
 func newWorld(t *testing.T, clusters ...string) *world {
-	w := &world{Committed: replicatest.NewCommitted(t), t: t, state: newState(), now: time.Now(),
+	w := &world{Store: replicatest.NewCommitted(t), t: t, state: newState(), now: time.Now(),
 		records: map[record.Key]assemble.Change{}, proxies: map[string]*proxy{}}
-	w.Swept()
+	w.FinishSweep()
 	w.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
 	w.events, _ = w.DB.Subscribe()
 	w.elect()
@@ -107,8 +107,8 @@ func (w *world) serve(k record.Key, payload []byte) {
 func (w *world) gateway(cluster, name, protocol string, labels map[string]string) {
 	k := record.Key{Cluster: cluster, Namespace: "default", Kind: record.KindGateway, Name: name}
 	w.serve(record.Key{Cluster: cluster, Kind: record.KindClass, Name: "envoy"},
-		replicatest.Encoded(w.t, record.Class{ControllerName: replicatest.Controller}).Payload)
-	w.serve(k, replicatest.Encoded(w.t, record.Gateway{Class: "envoy", Labels: labels, Level: format.GlobalPolicies,
+		replicatest.EncodeContent(w.t, record.Class{ControllerName: replicatest.Controller}).Payload)
+	w.serve(k, replicatest.EncodeContent(w.t, record.Gateway{Class: "envoy", Labels: labels, Level: format.GlobalPolicies,
 		Listeners: []record.Listener{{Name: "one", Port: 80, Protocol: protocol}}}).Payload)
 	if fleet := record.FleetName(cluster, "default", name); w.proxies[fleet] == nil {
 		w.proxies[fleet] = &proxy{Report: xds.Report{Fleet: fleet, Proxy: "envoy", Connected: true}, gateway: k}
@@ -162,7 +162,7 @@ func (w *world) answer(fleet string, accepts bool) {
 
 func (w *world) crash(fleet string) {
 	p := w.proxies[fleet]
-	p.Crashes = &xds.Crashes{Total: crashesOf(p.Report) + 1, Last: []xds.Crash{{Cause: "segmentation fault", Time: w.now}}}
+	p.Crashes = &xds.Crashes{Total: crashCount(p.Report) + 1, Last: []xds.Crash{{Cause: "segmentation fault", Time: w.now}}}
 }
 
 func (w *world) converged(fleet string, _ uint64, _ record.Key) status.Convergence {
@@ -221,7 +221,7 @@ func (w *world) served(fleet string) (text string) {
 
 func (w *world) programmed(k record.Key) metav1.Condition {
 	s, _ := w.state.PolicyStatus(k)
-	return *meta.FindStatusCondition(w.term.Complete(k, s).Unserved.Conditions, programmed)
+	return *meta.FindStatusCondition(w.term.Complete(k, s).Unserved.Conditions, reasonProgrammed)
 }
 
 func (w *world) says(name, reason, text string) {

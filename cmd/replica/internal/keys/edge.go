@@ -16,44 +16,44 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Edge replicas have none of the group's keys, but depend on two: the authority for traffic between clusters is derived
-// from the seal key, and they verify the group with the authority of proxies.
+// Edge replicas hold none of the group's keys, but depend on two of them. The CA for traffic between clusters is
+// derived from the seal key, and edge replicas verify the group with the proxy CA.
 
 // The ConfigMap and its entry that edge replicas mount as --group-ca.
-const edgeMap, edgeMapEntry = "fleetgate-edge", "group.pem"
+const edgeConfigMap, edgeConfigMapKey = "fleetgate-edge", "group.pem"
 
 // keyNotice tells an edge replica about the keys of the group.
 type keyNotice struct {
 	Version keyset.Version
 	State   keyset.State
-	// Authority is what --group-ca should hold. It is nil until a key was rotated.
+	// Authority is the CA bundle that --group-ca should hold. It is nil until the first rotation.
 	Authority []byte `json:",omitempty"`
 }
 
-// Notice returns the notice for edge replicas.
+// Notice returns the encoded keyNotice for edge replicas.
 func (k *Keyring) Notice() []byte {
 	set := k.set.Load()
 	n := keyNotice{Version: set.Version, State: set.State}
 	if set.Serial > 0 {
 		n.Authority = set.ProxyBundle()
 	}
-	b, _ := json.Marshal(n) // It consists of strings and numbers.
+	b, _ := json.Marshal(n) // Strings and numbers always encode.
 	return b
 }
 
-// Edge is what an edge replica knows about the keys of the group.
+// Edge tracks the group's keys on an edge replica.
 type Edge struct {
-	GroupCA   string                                  // GroupCA is the file with the authorities of the group.
+	GroupCA   string                                  // GroupCA is the file with the group's CA certificates.
 	Home      func() (*installation.Namespace, error) // Home connects to the namespace of the edge replicas.
 	Connected func() bool                             // Connected reports whether the group feeds this replica.
-	// Credentials returns those of the connected proxies.
+	// Credentials returns the credentials of the connected proxies.
 	Credentials func() []xds.Credentials
 
-	notice  atomic.Pointer[keyNotice]
-	refused atomic.Pointer[error] // refused tells why the ConfigMap could not be written.
+	notice   atomic.Pointer[keyNotice]
+	writeErr atomic.Pointer[error] // writeErr says why the ConfigMap could not be written.
 }
 
-// TakeNotice keeps a notice of the group.
+// TakeNotice decodes and stores a keyNotice that the group has sent.
 func (e *Edge) TakeNotice(b []byte) error {
 	var n keyNotice
 	if err := json.Unmarshal(b, &n); err != nil {
@@ -63,7 +63,7 @@ func (e *Edge) TakeNotice(b []byte) error {
 	return nil
 }
 
-// hasGroupCA reports whether --group-ca holds what a notice asks for.
+// hasGroupCA reports whether --group-ca holds the CA bundle of a notice.
 func (e *Edge) hasGroupCA(n *keyNotice) bool {
 	if n == nil || n.Authority == nil {
 		return true
@@ -72,7 +72,7 @@ func (e *Edge) hasGroupCA(n *keyNotice) bool {
 	return err == nil && bytes.Equal(bytes.TrimSpace(have), bytes.TrimSpace(n.Authority))
 }
 
-// Follow writes the group's authorities to the ConfigMap of the edge replicas, where new pods find them too.
+// Follow writes the group's CA certificates to the ConfigMap of the edge replicas, where new pods find them too.
 func (e *Edge) Follow(ctx context.Context) error {
 	home, err := e.Home()
 	if err != nil {
@@ -83,11 +83,11 @@ func (e *Edge) Follow(ctx context.Context) error {
 		if !e.Connected() || e.hasGroupCA(n) {
 			return
 		}
-		if err := home.SetEntry(ctx, edgeMap, edgeMapEntry, string(n.Authority)); err != nil {
-			e.refused.Store(&err)
+		if err := home.SetEntry(ctx, edgeConfigMap, edgeConfigMapKey, string(n.Authority)); err != nil {
+			e.writeErr.Store(&err)
 			return
 		}
-		e.refused.Store(nil)
+		e.writeErr.Store(nil)
 	})
 	return nil
 }
@@ -98,19 +98,20 @@ func (e *Edge) Report() []byte {
 	if n == nil || n.State.Key == "" {
 		return nil
 	}
-	report := keyset.Report{Version: n.Version, Proxies: proxiesWithKeys(&keyset.Set{State: n.State}, e.Credentials, true)}
+	report := keyset.Report{Version: n.Version,
+		Proxies: proxyConfirmations(&keyset.Set{State: n.State}, e.Credentials, true)}
 	if !e.hasGroupCA(n) {
 		report.Problem = "its file --group-ca does not hold the group's authorities yet"
-		if err := e.refused.Load(); err != nil {
+		if err := e.writeErr.Load(); err != nil {
 			report.Problem = fmt.Sprintf("%v; apply what fleetgate cluster edge prints", *err)
 		}
 	}
-	b, _ := json.Marshal(report) // It consists of strings and numbers.
+	b, _ := json.Marshal(report) // Strings and numbers always encode.
 	return b
 }
 
-// addEdgeReports adds the reports of edge replicas to a survey. An edge replica speaks only for the proxies of its own
-// cluster, and a report that cannot be decoded confirms nothing.
+// addEdgeReports adds the reports of edge replicas to a survey. An edge replica may report only the proxies of its own
+// cluster. A report that cannot be decoded confirms nothing.
 func addEdgeReports(survey keyset.Survey, reports map[string]map[string]json.RawMessage) {
 	for cluster, pods := range reports {
 		if survey.Edges[cluster] == nil {

@@ -1,5 +1,5 @@
-// Package keys obtains, follows and rotates the keys of a group. Every replica has a Keyring. A member of the group
-// also has a Rotator, which drives rotations while it leads. An edge replica has an Edge instead.
+// Package keys obtains, reloads and rotates the keys of a group. Every replica has a Keyring. A member of the group
+// also has a Rotator, which drives rotations while the replica leads. An edge replica has an Edge instead.
 package keys
 
 import (
@@ -31,18 +31,19 @@ const (
 // keyFiles are the files that hold a group's keys: two separate authorities, and the key that seals secrets.
 var keyFiles = []string{"peers-ca.crt", "peers-ca.key", "proxies-ca.crt", "proxies-ca.key", keyset.SealEntry}
 
-// Config tells where the keys of a replica are.
+// Config says where a replica finds its keys.
 type Config struct {
 	// These are the files that the replica reads.
 	SealKeyFile, PeerCA, ProxyCA, ProxyCAKey string
 
-	// Namespace holds the Secret. It is empty outside of Kubernetes, where the other fields of this group are unused.
+	// Namespace and Secret name the Secret with the keys. Outside of Kubernetes, Namespace is empty, and the other
+	// fields in this block are unused.
 	Namespace, Secret string
 	Home              func() (*installation.Namespace, error) // Home connects to Namespace.
 	Dir               string                                  // Dir holds a copy of the Secret.
 	DataDir           string                                  // DataDir is where earlier releases kept that copy.
-	Managed           bool                                    // Managed means that all files are those in Dir.
-	// Request returns the keys for a missing Secret. If it is nil, new ones are generated.
+	Managed           bool                                    // Managed means that all key files are read from Dir.
+	// Request returns the keys with which a missing Secret is created. If Request is nil, new keys are generated.
 	Request func(context.Context) (map[string][]byte, error)
 
 	// These are the names in the certificates that the replica issues to itself.
@@ -52,7 +53,7 @@ type Config struct {
 }
 
 // Obtain makes sure that this replica has the group's keys and its own certificates. The replica that creates the
-// Secret generates the keys, and all others copy them. --keys-dir outlives the container but not the pod, so a
+// Secret generates the keys, and the other replicas copy them. --keys-dir outlives the container but not the pod, so a
 // restarted container needs no API server.
 func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[string][]byte, error)) error {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
@@ -61,21 +62,21 @@ func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[st
 	if err := c.moveKeysOffVolume(); err != nil {
 		return err
 	}
-	if check(c.Dir) != nil { // They are missing or invalid.
+	if checkKeys(c.Dir) != nil { // The keys are missing or invalid.
 		keys, err := fetch(ctx)
 		if err == nil {
-			err = c.store(keys)
+			err = c.storeKeys(keys)
 		}
 		if err != nil {
 			return err
 		}
-		if err := check(c.Dir); err != nil {
+		if err := checkKeys(c.Dir); err != nil {
 			return fmt.Errorf(
 				"Secret %s/%s: %w: restore it from a backup; if this group is new, delete it, and a new one is created",
 				c.Namespace, c.Secret, err)
 		}
 	}
-	return c.issueOwn()
+	return c.issueReplicaCerts()
 }
 
 // moveKeysOffVolume moves the keys that earlier versions kept in the data directory to --keys-dir, so that an upgrade
@@ -88,7 +89,7 @@ func (c *Config) moveKeysOffVolume() error {
 	c.Log.Warn(
 		"the group's keys are moved off the data volume; copies of this volume from before today still hold them",
 		"from", old, "to", c.Dir)
-	if check(c.Dir) != nil && check(old) == nil {
+	if checkKeys(c.Dir) != nil && checkKeys(old) == nil {
 		for _, name := range keyFiles {
 			raw, err := os.ReadFile(filepath.Join(old, name))
 			if err == nil {
@@ -105,8 +106,8 @@ func (c *Config) moveKeysOffVolume() error {
 	return nil
 }
 
-// check returns an error if the group's keys in a directory are missing or invalid.
-func check(dir string) error {
+// checkKeys returns an error if the group's keys in a directory are missing or invalid.
+func checkKeys(dir string) error {
 	_, err := Read(dir)
 	return err
 }
@@ -174,7 +175,7 @@ func Generate() (out map[string][]byte, err error) {
 	return out, nil
 }
 
-func (c *Config) store(keys map[string][]byte) error {
+func (c *Config) storeKeys(keys map[string][]byte) error {
 	for _, name := range keyFiles {
 		if len(keys[name]) == 0 {
 			return fmt.Errorf("Secret %s/%s has no key %s: restore it from a backup; if this group is new, delete "+
@@ -191,8 +192,8 @@ func (c *Config) store(keys map[string][]byte) error {
 	return os.RemoveAll(file)
 }
 
-// issueOwn issues this replica's own certificates.
-func (c *Config) issueOwn() error {
+// issueReplicaCerts issues this replica's own certificates.
+func (c *Config) issueReplicaCerts() error {
 	certs, err := pki.OpenAuthorities(c.Dir)
 	if err != nil {
 		return err
@@ -201,13 +202,14 @@ func (c *Config) issueOwn() error {
 	if err != nil {
 		return fmt.Errorf("--advertise: %w", err)
 	}
-	admin, _, _ := net.SplitHostPort(c.AdminAdvertise) // This name is inside the cluster, even if peers use another.
+	// This host is an in-cluster name, even if peers use another name.
+	admin, _, _ := net.SplitHostPort(c.AdminAdvertise)
 	hosts := slices.DeleteFunc([]string{admin, host}, func(h string) bool { return h == "" })
 	return certs.IssueReplica(c.Dir, c.Pod, slices.Compact(hosts)...)
 }
 
-// ofFlags reads the keys from the files that the flags name.
-func (c *Config) ofFlags() (*keyset.Set, error) {
+// readFlagFiles reads the keys from the files that the flags name.
+func (c *Config) readFlagFiles() (*keyset.Set, error) {
 	ring, err := seal.Load(c.SealKeyFile)
 	if err != nil {
 		return nil, err
@@ -220,11 +222,12 @@ func (c *Config) ofFlags() (*keyset.Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--proxy-ca: %w", err)
 	}
-	return keyset.OfFiles(ring, peers, proxies)
+	return keyset.FromFiles(ring, peers, proxies)
 }
 
-// Shared returns all entries of the Secret with the group's keys. Outside of Kubernetes it returns none: there the
-// admin port authenticates nobody, so the command line reads the key files with the rights of its user.
+// Shared returns all entries of the Secret with the group's keys. Outside of Kubernetes it returns nil, because the
+// admin port does not authenticate callers there. The command line then reads the key files with its user's
+// permissions.
 func (c *Config) Shared(ctx context.Context) (map[string][]byte, error) {
 	if c.Namespace == "" {
 		return nil, nil
@@ -236,8 +239,8 @@ func (c *Config) Shared(ctx context.Context) (map[string][]byte, error) {
 	return home.SecretData(ctx, c.Secret)
 }
 
-// ProxyAuthority returns the authority for a pod that trusts those with the given fingerprints. It reads the files each
-// time, since they change in a rotation.
+// ProxyAuthority returns the CA that signs for a pod, given the fingerprints of the CAs that the pod trusts. It reads
+// the files on every call, since a rotation changes them.
 func (c *Config) ProxyAuthority(trusted []string) (*pki.Authority, error) {
 	return pki.OpenNewest(c.ProxyCA, c.ProxyCAKey, func(f string) bool { return slices.Contains(trusted, f) })
 }

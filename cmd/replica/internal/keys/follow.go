@@ -18,25 +18,25 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// Interval is how often a replica looks for changed keys. In a rotation the leader also sends them.
+// Interval is how often a replica checks for changed keys. During a rotation the leader also pushes them.
 const Interval = 5 * time.Second
 
 // Follow keeps the keys of this replica up to date until ctx is done.
 func (k *Keyring) Follow(ctx context.Context) error {
-	follow := func() { _ = k.refresh(ctx, nil) } // It logs and reports its errors.
+	follow := func() { _ = k.refresh(ctx, nil) } // refresh logs and reports its own errors.
 	follow()
 	loop.Every(ctx, Interval, follow)
 	return nil
 }
 
-// refresh makes this replica use the keys of its Secret or files. If offered is not nil and follows the keys in the
-// Secret, it first replaces them.
+// refresh makes this replica use the keys in its Secret or files. If offered is not nil and may replace the keys in the
+// Secret, refresh first writes offered to the Secret.
 func (k *Keyring) refresh(ctx context.Context, offered *keyset.Set) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	set, err := k.current(ctx, offered)
+	set, err := k.loadKeys(ctx, offered)
 	if err == nil && set.Version != k.set.Load().Version {
-		err = k.use(set)
+		err = k.switchKeys(set)
 	}
 	if err == nil {
 		err = errors.Join(k.Peers.Problem(), k.Proxies.Problem())
@@ -52,10 +52,10 @@ func (k *Keyring) refresh(ctx context.Context, offered *keyset.Set) error {
 	return err
 }
 
-// current returns the keys that this replica should use. See refresh.
-func (k *Keyring) current(ctx context.Context, offered *keyset.Set) (set *keyset.Set, err error) {
+// loadKeys returns the keys that this replica should use. See refresh.
+func (k *Keyring) loadKeys(ctx context.Context, offered *keyset.Set) (set *keyset.Set, err error) {
 	if !k.cfg.Managed {
-		if set, err = k.cfg.ofFlags(); err == nil && set.Version != k.set.Load().Version {
+		if set, err = k.cfg.readFlagFiles(); err == nil && set.Version != k.set.Load().Version {
 			err = k.checkRing(set.Ring)
 		}
 		return set, err
@@ -64,7 +64,7 @@ func (k *Keyring) current(ctx context.Context, offered *keyset.Set) (set *keyset
 		if set, err = keyset.Parse(entries); err != nil {
 			return nil, fmt.Errorf("Secret %s/%s: %w: restore it from a backup", k.cfg.Namespace, SecretName, err)
 		}
-		if offered == nil || !offered.Follows(set) {
+		if offered == nil || !offered.CanReplace(set) {
 			return nil, nil
 		}
 		set = offered
@@ -73,13 +73,13 @@ func (k *Keyring) current(ctx context.Context, offered *keyset.Set) (set *keyset
 	return set, err
 }
 
-// use switches to other keys. Open connections stay, except those of proxies whose authority was dropped.
-func (k *Keyring) use(set *keyset.Set) error {
+// switchKeys makes this replica use a new key set. It closes only the connections of proxies whose CA was dropped.
+func (k *Keyring) switchKeys(set *keyset.Set) error {
 	if set.Entries != nil {
-		if err := k.cfg.store(set.Entries); err != nil {
+		if err := k.cfg.storeKeys(set.Entries); err != nil {
 			return err
 		}
-		if err := k.cfg.issueOwn(); err != nil {
+		if err := k.cfg.issueReplicaCerts(); err != nil {
 			return err
 		}
 	}
@@ -105,37 +105,38 @@ func (k *Keyring) publishAuthority(ctx context.Context) error {
 		return nil
 	}
 	authority, err := os.ReadFile(k.cfg.PeerCA)
-	if err != nil || bytes.Equal(authority, k.published) {
+	if err != nil || bytes.Equal(authority, k.publishedCA) {
 		return err
 	}
 	if err := k.home.Publish(ctx, installation.AuthorityMap,
 		map[string]string{installation.AuthorityKey: string(authority)}); err != nil {
 		return err
 	}
-	k.published = authority
+	k.publishedCA = authority
 	return nil
 }
 
-// reconnectInterval is how often proxies must reconnect while they have a certificate of the old authority. A
-// reconnection interrupts no traffic, and sends no resource again.
+// reconnectInterval is how often proxies must reconnect while they have a certificate from the old CA. A reconnection
+// interrupts no traffic, and resends no resource.
 const reconnectInterval = 15 * time.Second
 
-// ReconnectProxies lets proxies show their new certificates while their authority is rotated.
+// ReconnectProxies periodically disconnects proxies during a rotation of the proxy CA, so that they reconnect with
+// their new certificates.
 func (k *Keyring) ReconnectProxies(ctx context.Context) error {
 	loop.Every(ctx, reconnectInterval, func() {
-		if set := k.set.Load(); set.Is(keyset.Proxies, keyset.Reissue) {
-			k.Pipeline.Server().Disconnect(func(ca *x509.Certificate) bool { return !isSuccessor(set, ca) })
+		if set := k.set.Load(); set.InPhase(keyset.Proxies, keyset.Reissue) {
+			k.Pipeline.Server().Disconnect(func(ca *x509.Certificate) bool { return !isNewProxyCA(set, ca) })
 		}
 	})
 	return nil
 }
 
-// isSuccessor reports whether an authority is the new one of the proxies, which is not in use yet.
-func isSuccessor(set *keyset.Set, ca *x509.Certificate) bool {
+// isNewProxyCA reports whether ca is the new proxy CA, which the replicas do not use yet.
+func isNewProxyCA(set *keyset.Set, ca *x509.Certificate) bool {
 	return ca != nil && pki.Fingerprint(ca) == set.Keys[keyset.Proxies][1].Fingerprint
 }
 
-// WithFleetBundle runs f until ctx is done, and runs it again whenever the authorities that fleets trust change.
+// WithFleetBundle runs f until ctx is done, and restarts f whenever the CA bundle that fleets trust changes.
 func (k *Keyring) WithFleetBundle(ctx context.Context, f func(context.Context, []byte)) {
 	for ctx.Err() == nil {
 		changed := k.changed.Wait()
@@ -163,7 +164,7 @@ func (k *Keyring) RenewOwn(ctx context.Context) error {
 	loop.Every(ctx, 24*time.Hour, func() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if err := k.cfg.issueOwn(); err != nil {
+		if err := k.cfg.issueReplicaCerts(); err != nil {
 			k.cfg.Log.Error("renewing this replica's certificates failed", "err", err)
 		}
 	})

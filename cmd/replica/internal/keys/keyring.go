@@ -16,15 +16,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Parts lists what a Keyring needs of its replica to follow changes of the keys.
+// Parts lists the components of a replica that a Keyring needs in order to apply changed keys.
 type Parts struct {
 	Store          *store.Store
 	Pipeline       *serving.Pipeline
 	Peers, Proxies *pki.Source
 }
 
-// A Keyring holds the keys that a replica uses: those in the Secret of its own cluster, or in the files that its flags
-// name.
+// A Keyring holds the keys that a replica uses. They come from the Secret in the replica's own cluster, or from the
+// files that its flags name.
 type Keyring struct {
 	Key *seal.Key // Key seals and opens secrets. Its content is replaced in a rotation.
 	// Parts must be set before any task runs. The store cannot be opened without Key, so Open cannot take them.
@@ -35,9 +35,9 @@ type Keyring struct {
 	state   atomic.Pointer[keyset.Report] // state has only Version and Problem.
 	changed group.Signal                  // changed fires when set is replaced.
 
-	mu        sync.Mutex              // mu is held while the keys are replaced, and guards the fields below.
-	home      *installation.Namespace // home is nil outside of Kubernetes.
-	published []byte                  // published is the content of the ConfigMap installation.AuthorityMap.
+	mu          sync.Mutex              // mu is held while the keys are replaced, and guards the fields below.
+	home        *installation.Namespace // home is nil outside of Kubernetes.
+	publishedCA []byte                  // the last content written to the ConfigMap installation.AuthorityMap
 }
 
 // Open reads the keys that a replica of the group starts with.
@@ -52,26 +52,26 @@ func Open(cfg *Config) (k *Keyring, err error) {
 	if cfg.Managed {
 		set, err = Read(cfg.Dir)
 	} else {
-		set, err = cfg.ofFlags()
+		set, err = cfg.readFlagFiles()
 	}
 	if err != nil {
 		return nil, err
 	}
-	k.Key = set.Ring.Split()[0] // This is a ring of its own, because sets are immutable.
+	k.Key = set.Ring.Split()[0] // Key needs a ring of its own, because a keyset.Set is immutable.
 	k.Key.Replace(set.Ring)
 	k.set.Store(set)
 	k.state.Store(&keyset.Report{Problem: "it is starting"})
 	return k, nil
 }
 
-// OpenOwn reads the seal key of an edge replica, which never changes while it runs. The only task of such a Keyring is
-// RenewOwn.
+// OpenOwn returns the Keyring of an edge replica, which has its own seal key. That key never changes while the replica
+// runs, so RenewOwn is the only task of this Keyring.
 func OpenOwn(cfg *Config) (*Keyring, error) {
 	key, err := seal.Load(cfg.SealKeyFile)
 	return &Keyring{Key: key, cfg: cfg}, err
 }
 
-// Fingerprints identifies the keys with which this replica opens secrets.
+// Fingerprints returns the fingerprints of the keys with which this replica decrypts secrets.
 func (k *Keyring) Fingerprints() (fingerprints []string) {
 	for _, key := range k.Key.Split() {
 		fingerprints = append(fingerprints, key.Fingerprint())
@@ -79,7 +79,7 @@ func (k *Keyring) Fingerprints() (fingerprints []string) {
 	return fingerprints
 }
 
-// Checker returns a function that fails for a sealed record of db that this replica's key does not open.
+// Checker returns a function that returns an error if this replica's key cannot decrypt a sealed record of db.
 func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 	return func(rec *store.Record) error {
 		if rec.Key.Kind != record.KindSecret {
@@ -87,7 +87,7 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 		}
 		var s record.Secret
 		if err := record.Unmarshal(rec.Cur.Payload, &s); err != nil || len(s.Sealed) == 0 {
-			return nil // An unreadable record is set aside, and affects no other.
+			return nil // An undecodable record is set aside, and does not affect other records.
 		}
 		if _, err := k.Key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !k.awaitsResealing(db) {
 			return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
@@ -97,8 +97,8 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 	}
 }
 
-// awaitsResealing reports whether db has yet to apply the entries of the log that resealed the store. A replica that
-// joined after a rotation may have stopped before them, at values whose key no longer exists.
+// awaitsResealing reports whether db has yet to apply the log entries that resealed the store. A replica that joined
+// after a rotation may have stopped before those entries, so its values may be sealed with a key that no longer exists.
 func (k *Keyring) awaitsResealing(db *store.Store) bool {
 	set := k.set.Load()
 	return set != nil && db.Applied() < set.Resealed

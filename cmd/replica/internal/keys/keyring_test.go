@@ -32,7 +32,7 @@ func TestWrongSealKeyIsNoticedAtTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := replicatest.NewCommitted(t)
-	c.Propose(store.Op{Key: key, Content: replicatest.Encoded(t, record.Secret{Name: "dev/default/cert",
+	c.Propose(store.Op{Key: key, Content: replicatest.EncodeContent(t, record.Secret{Name: "dev/default/cert",
 		Sealed: sealed})})
 	start := func(k *seal.Key) error {
 		_, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Open: k.Open,

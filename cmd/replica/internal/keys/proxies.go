@@ -5,24 +5,25 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// proxiesWithKeys returns the proxies that are connected to this replica, if they must confirm the phase of a rotation.
-// ownAuthority is true in edge replicas, whose proxies do not use the authority of the group.
-func proxiesWithKeys(set *keyset.Set, connected func() []xds.Credentials, ownAuthority bool) (out []keyset.Proxy) {
+// proxyConfirmations returns the connected proxies, and whether each has confirmed the current rotation phase. It
+// returns nil if the phase does not concern proxies. ownAuthority is true in edge replicas, whose proxies do not use
+// the group's CA.
+func proxyConfirmations(set *keyset.Set, connected func() []xds.Credentials, ownAuthority bool) (out []keyset.Proxy) {
 	if !set.ConcernsProxies() {
 		return nil
 	}
 	for _, c := range connected() {
 		done := c.SecretsAcked
 		if set.Key == keyset.Proxies {
-			done = ownAuthority || isSuccessor(set, c.Authority)
+			done = ownAuthority || isNewProxyCA(set, c.Authority)
 		}
 		out = append(out, keyset.Proxy{Fleet: c.Fleet(), ID: c.Proxy, Done: done})
 	}
 	return out
 }
 
-// fleetsWithKeys returns the fleets that must confirm the phase of a rotation, with the proxies that they should have.
-func (r *Rotator) fleetsWithKeys(set *keyset.Set) map[string][]string {
+// fleetsToConfirm returns the fleets that must confirm the current rotation phase, each with its expected proxies.
+func (r *Rotator) fleetsToConfirm(set *keyset.Set) map[string][]string {
 	if !set.ConcernsProxies() {
 		return nil
 	}

@@ -15,26 +15,26 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// resealed says that everything is sealed with the key in use of a set, from an index of the log on.
-type resealed struct {
+// resealMark records the log index from which on all values are sealed with the active key of a key set.
+type resealMark struct {
 	version keyset.Version
 	index   uint64
 }
 
 func (r *Rotator) reset() {
 	r.resealed.Store(nil)
-	r.stuck.Store(nil)
+	r.stepErr.Store(nil)
 }
 
-func (r *Rotator) note(err error) {
+func (r *Rotator) setStepError(err error) {
 	if err == nil {
-		r.stuck.Store(nil)
+		r.stepErr.Store(nil)
 		return
 	}
-	r.stuck.Store(&err)
+	r.stepErr.Store(&err)
 }
 
-// resealedAt returns keyset.Survey.Resealed for a set.
+// resealedAt returns the log index at which resealing finished for a key set, or 0 if it has not finished.
 func (r *Rotator) resealedAt(v keyset.Version) uint64 {
 	if done := r.resealed.Load(); done != nil && done.version == v {
 		return done.index
@@ -45,17 +45,17 @@ func (r *Rotator) resealedAt(v keyset.Version) uint64 {
 // resealAll seals all stored values with the key that all replicas now use. It works from the store alone, so member
 // clusters may be paused or unreachable.
 //
-// Compilers keep what they have sealed, and may propose it at any time. So they are restarted, which also rejects their
-// proposals in flight. Since the secrets are resealed before that, the new compilers find nothing to change, and the
-// history gets no entries.
+// Compilers cache the values that they have sealed, and may propose them at any time. resealAll therefore restarts the
+// compilers, which also rejects their proposals in flight. The secrets are resealed before the restart, so the new
+// compilers find nothing to change, and the history gets no entries.
 func (r *Rotator) resealAll(ctx context.Context, set *keyset.Set) error {
 	for restarted := false; ; restarted = true {
-		stale, err := r.ring.sealedOtherwise(set.Ring)
+		stale, err := r.ring.resealStaleValues(set.Ring)
 		if err != nil {
 			return err
 		}
-		if restarted && stale.none() {
-			r.resealed.Store(&resealed{set.Version, r.ring.Store.Applied()})
+		if restarted && stale.isEmpty() {
+			r.resealed.Store(&resealMark{set.Version, r.ring.Store.Applied()})
 			return nil
 		}
 		for _, c := range stale.commands() {
@@ -71,13 +71,13 @@ func (r *Rotator) resealAll(ctx context.Context, set *keyset.Set) error {
 	}
 }
 
-// resealing holds the new form of the values that are not sealed with the key in use.
-type resealing struct {
+// resealedValues holds the resealed replacements for stored values that are sealed with an old key.
+type resealedValues struct {
 	secrets  []store.Rewrite
 	clusters []store.Cluster
 }
 
-func (s resealing) none() bool { return len(s.secrets)+len(s.clusters) == 0 }
+func (s resealedValues) isEmpty() bool { return len(s.secrets)+len(s.clusters) == 0 }
 
 // reseal seals a value with the first key of a ring, if another key of the ring has sealed it.
 func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bool) {
@@ -92,7 +92,8 @@ func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bo
 	return sealed, plain, err == nil
 }
 
-// resealSecret returns the payload of a secret as a compiler with the first key of a ring would make it.
+// resealSecret reseals the payload of a secret's record. The result matches the payload that a compiler would produce
+// with the ring's first key.
 func resealSecret(ring *seal.Key, k store.Key, payload []byte) (out []byte, changed bool) {
 	var s record.Secret
 	if record.UnmarshalWhole(payload, &s) != nil {
@@ -103,21 +104,22 @@ func resealSecret(ring *seal.Key, k store.Key, payload []byte) (out []byte, chan
 		return payload, false
 	}
 	s.Sealed, s.Version = sealed, ring.Version(plain)
-	out, _ = record.Marshal(s) // It was decoded from the same type.
+	out, _ = record.Marshal(s) // The value was just decoded, so it encodes.
 	return out, true
 }
 
-// resealBatch is the size in bytes above which an entry of the log takes no further secret.
-const resealBatch = 256 << 10
+// resealBatchBytes is the size above which no further secret is added to a log entry.
+const resealBatchBytes = 256 << 10
 
-// commands returns the commands that store the values. They skip those that have changed in the meantime.
-func (s resealing) commands() (out []store.Command) {
+// commands returns the commands that store the resealed values. The commands skip a value that has changed in the
+// meantime.
+func (s resealedValues) commands() (out []store.Command) {
 	for _, c := range s.clusters {
 		out = append(out, store.Command{Cluster: &store.ClusterCommand{Cluster: c, Expect: c.Modified}})
 	}
 	for rest := s.secrets; len(rest) > 0; {
 		n := 0
-		for size := 0; n < len(rest) && size < resealBatch; n++ {
+		for size := 0; n < len(rest) && size < resealBatchBytes; n++ {
 			size += len(rest[n].Cur) + len(rest[n].Prev)
 		}
 		out, rest = append(out, store.Command{Rewrite: &store.RewriteCommand{Records: rest[:n]}}), rest[n:]
@@ -125,7 +127,7 @@ func (s resealing) commands() (out []store.Command) {
 	return out
 }
 
-// restartCompilers gives all shards new epochs.
+// restartCompilers restarts all compilers by giving every shard a new epoch.
 func (r *Rotator) restartCompilers(ctx context.Context) error {
 	version, shards := r.ring.Store.Table()
 	epoch := r.ring.Store.Epoch()
@@ -149,9 +151,9 @@ func (r *Rotator) commit(ctx context.Context, c store.Command) (store.Result, er
 	return res, err
 }
 
-// sealedOtherwise finds the stored values that a ring opens with a key other than its first. The history keeps no
-// sealed values, and only routes are rolled back.
-func (k *Keyring) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
+// resealStaleValues returns replacements for the stored values that are sealed with a key other than the ring's first.
+// It does not store them. The history needs no resealing: it keeps no sealed values, and only routes are rolled back.
+func (k *Keyring) resealStaleValues(ring *seal.Key) (out resealedValues, err error) {
 	for _, c := range k.Store.Clusters() {
 		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {
 			c.Access = sealed
@@ -169,17 +171,17 @@ func (k *Keyring) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
 	return out, err
 }
 
-// checkRing returns an error if a ring from a file does not open all that this replica's key opens.
+// checkRing returns an error if a ring read from a file cannot decrypt every stored value that the current ring can.
 func (k *Keyring) checkRing(ring *seal.Key) error {
 	for _, key := range k.Key.Split() {
 		if slices.ContainsFunc(ring.Split(), func(o *seal.Key) bool { return o.Fingerprint() == key.Fingerprint() }) {
 			continue
 		}
-		stale, err := k.sealedOtherwise(ring.Split()[0].With(key))
+		stale, err := k.resealStaleValues(ring.Split()[0].With(key))
 		if err != nil {
 			return err
 		}
-		if !stale.none() {
+		if !stale.isEmpty() {
 			return fmt.Errorf("%s lacks seal key %s, with which values are still sealed: add it again, below the new key",
 				k.cfg.SealKeyFile, key.Fingerprint())
 		}

@@ -26,23 +26,24 @@ const (
 // keysCall asks a replica for its report.
 const keysCall call.Call[keysRequest, keysAnswer] = "keys"
 
-// Group is what a Rotator needs of a *group.Group.
+// Group is the subset of *group.Group that a Rotator uses.
 type Group interface {
 	call.Caller
 	Members() []group.Member
 	Propose(context.Context, store.Command) (store.Result, error)
 }
 
-// A Rotator drives a rotation while its replica leads. It writes each step to the Secret of its own cluster, and sends
-// it to the other replicas, which write it to theirs. The Secret holds the whole state, so any leader can continue.
+// A Rotator drives a rotation while its replica leads. It writes each step to the Secret in its own cluster, and sends
+// the step to the other replicas, which update their own Secrets. The Secret holds the whole state, so any leader can
+// continue.
 type Rotator struct {
 	ring  *Keyring
 	group Group
 	feed  *edge.Feed
 
-	// A new leader begins without the fields below.
-	resealed atomic.Pointer[resealed]
-	stuck    atomic.Pointer[error] // stuck tells why the last attempt at a step failed.
+	// The fields below are reset when a leadership term begins.
+	resealed atomic.Pointer[resealMark]
+	stepErr  atomic.Pointer[error] // stepErr says why the last attempt at a step failed.
 }
 
 // NewRotator returns the Rotator of a member of g. feed is nil if the replica feeds no edge replicas.
@@ -55,11 +56,11 @@ func (r *Rotator) Handle(m call.Mux) {
 	keysCall.Handle(m, r.report)
 	ListCall.Handle(m, func(ctx context.Context, _ call.Empty) ([]api.Key, error) { return r.list(ctx), nil })
 	RotateCall.HandleAction(m, func(ctx context.Context, q api.RotateKeyRequest) (struct{}, error) {
-		return struct{}{}, r.begin(ctx, q)
+		return struct{}{}, r.beginRotation(ctx, q)
 	})
 }
 
-// list describes the keys, on the leader.
+// list describes the group's keys. It runs on the leader.
 func (r *Rotator) list(ctx context.Context) (out []api.Key) {
 	set := r.ring.set.Load()
 	for _, name := range keyset.Names {
@@ -71,8 +72,8 @@ func (r *Rotator) list(ctx context.Context) (out []api.Key) {
 		}
 		if set.Key == name {
 			k.Phase, k.Since = string(set.Phase), admin.UnixTime(set.Since)
-			k.WaitsFor = set.WaitsFor(r.survey(ctx, set))
-			if stuck := r.stuck.Load(); stuck != nil {
+			k.WaitsFor = set.WaitsFor(r.gatherReports(ctx, set))
+			if stuck := r.stepErr.Load(); stuck != nil {
 				k.WaitsFor = append(k.WaitsFor, "the leader: "+(*stuck).Error())
 			}
 		}
@@ -84,8 +85,8 @@ func (r *Rotator) list(ctx context.Context) (out []api.Key) {
 var errRotationLevel = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and " +
 	"cannot follow a rotation: run fleetgate upgrade finish first")
 
-// begin takes the first step of a rotation, on the leader.
-func (r *Rotator) begin(ctx context.Context, q api.RotateKeyRequest) error {
+// beginRotation takes the first step of a rotation. It runs on the leader.
+func (r *Rotator) beginRotation(ctx context.Context, q api.RotateKeyRequest) error {
 	set, name := r.ring.set.Load(), keyset.Name(q.Name)
 	switch {
 	case r.ring.Store.Level() < format.Rotating:
@@ -116,10 +117,11 @@ func (r *Rotator) Lead(ctx context.Context) {
 		changed := r.ring.changed.Wait()
 		set := r.ring.set.Load()
 		if r.ring.Store.Level() >= format.Rotating && (set.Entries != nil || set.Key != "") {
-			r.note(r.advance(ctx, set))
+			r.setStepError(r.advance(ctx, set))
 		}
 		pause := time.Second
-		if set.Key == "" { // The check only finds a step that a former leader has not sent to all.
+		// Without a rotation, the check only catches a step that a former leader did not send to all replicas.
+		if set.Key == "" {
 			pause = time.Minute
 		}
 		select {
@@ -131,10 +133,10 @@ func (r *Rotator) Lead(ctx context.Context) {
 	}
 }
 
-// advance sends a set to the replicas that lack it, and takes the next step if all have confirmed it.
+// advance sends a key set to the replicas that lack it, and takes the next step once the set is confirmed everywhere.
 func (r *Rotator) advance(ctx context.Context, set *keyset.Set) error {
-	survey := r.survey(ctx, set)
-	if !set.Agreed(survey) { // A replica that has just joined may still seal with another key.
+	survey := r.gatherReports(ctx, set)
+	if !set.IsUsedByAll(survey) { // A replica that has just joined may still seal with another key.
 		r.reset()
 		return nil
 	}

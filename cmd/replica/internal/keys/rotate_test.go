@@ -36,7 +36,7 @@ func ringOf(lines ...[]byte) *seal.Key { return orPanic(seal.Parse(slices.Concat
 func TestRotationWaitsForTheUpgrade(t *testing.T) {
 	db := replicatest.NewCommitted(t).DB
 	r := NewRotator(&Keyring{Parts: Parts{Store: db}}, nil, nil)
-	if err := r.begin(t.Context(), api.RotateKeyRequest{Name: "seal"}); err == nil ||
+	if err := r.beginRotation(t.Context(), api.RotateKeyRequest{Name: "seal"}); err == nil ||
 		!strings.Contains(err.Error(), "fleetgate upgrade finish") {
 		t.Errorf("at level %d: %v", db.Level(), err)
 	}
@@ -48,7 +48,7 @@ func TestResealing(t *testing.T) {
 	a, b := seal.Generate(), seal.Generate()
 	k := record.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindSecret, Name: "cert"}
 	compiled := func(ring *seal.Key, plain string) *store.Content {
-		return replicatest.Encoded(t, record.Secret{Name: "cert", Hosts: []string{"a.example"},
+		return replicatest.EncodeContent(t, record.Secret{Name: "cert", Hosts: []string{"a.example"},
 			Version: ring.Version([]byte(plain)),
 			Sealed:  orPanic(ring.Seal([]byte(plain), translate.SecretContext(k)))})
 	}
@@ -62,7 +62,7 @@ func TestResealing(t *testing.T) {
 	if err := r.checkRing(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
 		t.Errorf("the old key is dropped too early: %v", err)
 	}
-	for _, command := range orPanic(r.sealedOtherwise(r.Key)).commands() {
+	for _, command := range orPanic(r.resealStaleValues(r.Key)).commands() {
 		c.Apply(command)
 	}
 	if err := r.checkRing(ringOf(b)); err != nil {
@@ -110,7 +110,7 @@ func TestNewAuthoritySignsOnlyForThoseWhoTrustIt(t *testing.T) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.store(set.Entries); err != nil {
+	if err := c.storeKeys(set.Entries); err != nil {
 		t.Fatal(err)
 	}
 	if got := orPanic(Read(c.Dir)); got.Version != set.Version {

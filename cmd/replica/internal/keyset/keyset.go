@@ -1,9 +1,9 @@
 // Package keyset holds the keys that the replicas of a group share, and decides how they are rotated. It has no side
 // effects.
 //
-// A rotation is a sequence of sets. Each set works with the one before it, and the group moves to the next only when
-// all have confirmed the current one. So replicas, edge replicas and proxies are at most one step apart, and a rotation
-// can rest in any phase for any time.
+// A rotation is a sequence of key sets. Each set is compatible with the previous set, and the group moves to the next
+// set only when everyone has confirmed the current one. So replicas, edge replicas and proxies are at most one step
+// apart, and a rotation can pause in any phase indefinitely.
 package keyset
 
 import (
@@ -33,34 +33,34 @@ const (
 // Names lists the keys of a group.
 var Names = []Name{Seal, Peers, Proxies}
 
-// Entries of the Secret. StateEntry exists from the first rotation on.
+// Names of the entries in the Secret. The first rotation creates StateEntry.
 const (
 	SealEntry  = "seal.key"
 	StateEntry = "rotation"
 )
 
-// CertificateEntry returns the entry with the certificates of an authority.
+// CertificateEntry returns the name of the Secret entry that holds a CA's certificates.
 func (n Name) CertificateEntry() string { return string(n) + "-ca.crt" }
 
-// KeyEntry returns the entry with the private keys of an authority.
+// KeyEntry returns the name of the Secret entry that holds a CA's private keys.
 func (n Name) KeyEntry() string { return string(n) + "-ca.key" }
 
-// State is the content of StateEntry.
+// State is the rotation state, which the Secret stores under StateEntry.
 type State struct {
-	Serial uint64 `json:"serial"`          // counts the steps of all rotations
-	Key    Name   `json:"key,omitempty"`   // that is being rotated, "" = none
-	Phase  Phase  `json:"phase,omitempty"` // of that rotation
-	Since  int64  `json:"since,omitempty"` // Unix seconds at which the phase began
-	// SealUsed is the time in Unix seconds since which the seal key is in use, 0 = it was never rotated.
+	Serial uint64 `json:"serial"`          // Serial counts the steps of all rotations.
+	Key    Name   `json:"key,omitempty"`   // the key that is being rotated, or "" if there is none
+	Phase  Phase  `json:"phase,omitempty"` // the phase of the current rotation
+	Since  int64  `json:"since,omitempty"` // when the phase began, in Unix seconds
+	// SealUsed is when the current seal key came into use, in Unix seconds. Zero means that it was never rotated.
 	SealUsed int64 `json:"sealUsed,omitempty"`
-	// Resealed is the index of the log up to which values may be sealed with keys that have been dropped.
+	// Resealed is the log index up to which values may be sealed with keys that have been dropped.
 	Resealed uint64 `json:"resealed,omitempty"`
 }
 
 // Key describes a key without revealing it.
 type Key struct {
 	Fingerprint      string
-	Created, Expires int64 // Unix seconds; 0 = unknown, never
+	Created, Expires int64 // in Unix seconds; zero means an unknown creation time, or no expiry
 }
 
 // Version identifies a set.
@@ -69,8 +69,8 @@ type Version struct {
 	Digest string
 }
 
-// After reports whether v is the later version. Two leaders may each have taken a step from the same set, and then the
-// digest decides. Either step works with the set before it.
+// After reports whether v is later than other. If two leaders have each taken a step from the same set, the digest
+// breaks the tie. Both steps are compatible with the previous set.
 func (v Version) After(other Version) bool {
 	return cmp.Or(cmp.Compare(v.Serial, other.Serial), cmp.Compare(v.Digest, other.Digest)) > 0
 }
@@ -79,15 +79,15 @@ func (v Version) After(other Version) bool {
 type Set struct {
 	State
 	Version Version
-	Entries map[string][]byte // of the Secret; nil = the keys come from files that the operator manages
+	Entries map[string][]byte // the Secret's entries, or nil if the keys come from files that the operator manages
 	Ring    *seal.Key
-	Keys    map[Name][]Key // beginning with the one in use
+	Keys    map[Name][]Key // Each list begins with the key in use.
 
-	pairs  map[Name][]pki.Pair // in the order of Keys
-	bundle []byte              // the certificates of the proxies' authorities
+	pairs  map[Name][]pki.Pair // in the same order as Keys
+	bundle []byte              // the certificates of the proxy CAs
 }
 
-// Parse validates the entries of the Secret.
+// Parse validates the entries of the Secret, and returns them as a Set.
 func Parse(entries map[string][]byte) (*Set, error) {
 	s := &Set{Entries: entries, pairs: map[Name][]pki.Pair{}, bundle: entries[Proxies.CertificateEntry()]}
 	var err error
@@ -108,7 +108,7 @@ func Parse(entries map[string][]byte) (*Set, error) {
 			return nil, fmt.Errorf("%s: %w", StateEntry, err)
 		}
 	}
-	s.describe(certs)
+	s.setKeysAndVersion(certs)
 	return s, s.checkState()
 }
 
@@ -126,9 +126,9 @@ func (s *Set) checkState() error {
 	return nil
 }
 
-// OfFiles describes keys that the operator manages: a ring, and the PEM certificates of the two authorities. A ring of
-// several keys is in phase Manual.
-func OfFiles(ring *seal.Key, peers, proxies []byte) (*Set, error) {
+// FromFiles returns a Set for keys that the operator manages: a ring of seal keys, and the PEM certificates of the two
+// CAs. If the ring has several keys, the Set is in phase Manual.
+func FromFiles(ring *seal.Key, peers, proxies []byte) (*Set, error) {
 	s := &Set{Ring: ring, bundle: proxies}
 	certs := map[Name][]*x509.Certificate{}
 	for n, text := range map[Name][]byte{Peers: peers, Proxies: proxies} {
@@ -140,12 +140,12 @@ func OfFiles(ring *seal.Key, peers, proxies []byte) (*Set, error) {
 	if len(ring.Split()) > 1 {
 		s.Key, s.Phase = Seal, Manual
 	}
-	s.describe(certs)
+	s.setKeysAndVersion(certs)
 	return s, nil
 }
 
-// describe sets Keys and Version.
-func (s *Set) describe(certs map[Name][]*x509.Certificate) {
+// setKeysAndVersion fills in s.Keys and s.Version from the ring and the certificates.
+func (s *Set) setKeysAndVersion(certs map[Name][]*x509.Certificate) {
 	s.Keys = map[Name][]Key{}
 	for _, k := range s.Ring.Split() {
 		s.Keys[Seal] = append(s.Keys[Seal], Key{Fingerprint: k.Fingerprint()})
@@ -160,14 +160,14 @@ func (s *Set) describe(certs map[Name][]*x509.Certificate) {
 	s.Version = Version{s.Serial, hex.EncodeToString(sum[:8])}
 }
 
-// Has reports whether the set has a key with a fingerprint.
+// Has reports whether the set has a key with the given name and fingerprint.
 func (s *Set) Has(n Name, fingerprint string) bool {
 	return slices.ContainsFunc(s.Keys[n], func(k Key) bool { return k.Fingerprint == fingerprint })
 }
 
-// Follows reports whether s may replace another set: it is later, and shares one of each of the keys with it. Sets that
-// do not, such as one that was restored from a backup, are never overwritten.
-func (s *Set) Follows(old *Set) bool {
+// CanReplace reports whether s may replace old: s must be later, and share at least one key of each name with old. An
+// unrelated set, such as one restored from a backup, is therefore never overwritten.
+func (s *Set) CanReplace(old *Set) bool {
 	for _, n := range Names {
 		if !slices.ContainsFunc(old.Keys[n], func(k Key) bool { return s.Has(n, k.Fingerprint) }) {
 			return false
@@ -176,13 +176,13 @@ func (s *Set) Follows(old *Set) bool {
 	return s.Serial > 0 && s.Version.After(old.Version)
 }
 
-// ProxyBundle returns the certificates of the proxies' authorities in PEM.
+// ProxyBundle returns the certificates of the proxy CAs in PEM.
 func (s *Set) ProxyBundle() []byte { return s.bundle }
 
-// FleetBundle returns the part of ProxyBundle that fleets get. A pod asks for a certificate from the new authority as
-// soon as it trusts it, so it must not learn of that authority before all replicas accept such certificates.
+// FleetBundle returns the part of ProxyBundle that fleets get. A pod requests a certificate from the new CA as soon as
+// it trusts that CA. So pods must not learn of the new CA before all replicas accept its certificates.
 func (s *Set) FleetBundle() []byte {
-	if s.Is(Proxies, Trust) {
+	if s.InPhase(Proxies, Trust) {
 		return s.pairs[Proxies][0].CertificatePEM()
 	}
 	return bytes.Clone(s.bundle)

@@ -75,7 +75,7 @@ func TestEachStepWorksWithTheOneBefore(t *testing.T) {
 			if !accepts(t, next, before, n) || !accepts(t, before, next, n) {
 				t.Errorf("%s: phases %q and %q do not work together", n, before.Phase, next.Phase)
 			}
-			if !next.Follows(before) || before.Follows(next) {
+			if !next.CanReplace(before) || before.CanReplace(next) {
 				t.Errorf("%s: phase %q does not follow %q", n, next.Phase, before.Phase)
 			}
 		}
@@ -92,7 +92,7 @@ func TestEachStepWorksWithTheOneBefore(t *testing.T) {
 func TestRestoredKeysAreNotOverwritten(t *testing.T) {
 	first := newSet(t)
 	sets := rotate(first, Seal)
-	if last := sets[len(sets)-1]; last.Follows(first) || last.Follows(newSet(t)) {
+	if last := sets[len(sets)-1]; last.CanReplace(first) || last.CanReplace(newSet(t)) {
 		t.Error("a set replaces one with other keys")
 	}
 }
@@ -100,8 +100,8 @@ func TestRestoredKeysAreNotOverwritten(t *testing.T) {
 func TestOneOfTwoStepsFromTheSameSetWins(t *testing.T) {
 	s := newSet(t)
 	a, b := rotate(s, Seal)[1], rotate(s, Peers)[1]
-	if a.Follows(b) == b.Follows(a) {
-		t.Errorf("each follows the other: %v", a.Follows(b))
+	if a.CanReplace(b) == b.CanReplace(a) {
+		t.Errorf("each follows the other: %v", a.CanReplace(b))
 	}
 }
 

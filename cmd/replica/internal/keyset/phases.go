@@ -19,23 +19,23 @@ type Phase string
 const (
 	Trust   Phase = "trust"   // the old key is used, and both are accepted
 	Use     Phase = "use"     // the new key is used, and both are accepted
-	Reissue Phase = "reissue" // what the old key has sealed or signed is replaced
+	Reissue Phase = "reissue" // everything that the old key has sealed or signed is replaced
 	Drop    Phase = "drop"    // only the new key is left
 	Manual  Phase = "manual"  // the operator has put several seal keys into a file
 )
 
-// phases lists the phases of each rotation in order. Proxies get their certificates before replicas present theirs,
-// because a proxy's new certificate is its confirmation that it trusts the new authority.
+// phases lists the phases of each key's rotation in order. Proxies get their new certificates before the replicas
+// switch to the new CA, because a proxy's new certificate confirms that the proxy trusts the new CA.
 var phases = map[Name][]Phase{
 	Seal:    {Trust, Use, Reissue, Drop},
 	Peers:   {Trust, Use, Drop},
 	Proxies: {Trust, Reissue, Use, Drop},
 }
 
-// Is reports whether a key is being rotated, and is in one of some phases.
-func (s State) Is(n Name, in ...Phase) bool { return s.Key == n && slices.Contains(in, s.Phase) }
+// InPhase reports whether key n is being rotated, and the rotation is in one of the given phases.
+func (s State) InPhase(n Name, in ...Phase) bool { return s.Key == n && slices.Contains(in, s.Phase) }
 
-// Begin returns the first set of a rotation, with a new key.
+// Begin generates a new key, and returns the first set of its rotation.
 func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 	switch {
 	case phases[n] == nil:
@@ -60,22 +60,23 @@ func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 			return nil, err
 		}
 	}
-	return step(entries, state, now)
+	return newStep(entries, state, now)
 }
 
-// Advance returns the set that follows s in its rotation. resealed is Survey.Resealed.
+// Advance returns the set that follows s in its rotation. resealed is the log index at which resealing finished (see
+// Survey.Resealed).
 func (s *Set) Advance(resealed uint64, now time.Time) (next *Set, err error) {
 	entries, state, order := maps.Clone(s.Entries), s.State, phases[s.Key]
 	if s.Phase == Drop {
 		state.Key, state.Phase = "", ""
-		return step(entries, state, now)
+		return newStep(entries, state, now)
 	}
 	state.Phase = order[slices.Index(order, s.Phase)+1]
 	lines, pairs := bytes.Fields(entries[SealEntry]), s.pairs[s.Key]
 	switch {
-	case state.Is(Seal, Use):
+	case state.InPhase(Seal, Use):
 		entries[SealEntry], state.SealUsed = fmt.Appendf(nil, "%s\n%s\n", lines[1], lines[0]), now.Unix()
-	case state.Is(Seal, Drop):
+	case state.InPhase(Seal, Drop):
 		entries[SealEntry], state.Resealed = fmt.Appendf(nil, "%s\n", lines[0]), resealed
 	case state.Phase == Use:
 		entries[s.Key.KeyEntry()], err = keysPEM(pairs[1], pairs[0])
@@ -86,11 +87,11 @@ func (s *Set) Advance(resealed uint64, now time.Time) (next *Set, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return step(entries, state, now)
+	return newStep(entries, state, now)
 }
 
-// step returns the set with the given entries and state, under the next serial number.
-func step(entries map[string][]byte, state State, now time.Time) (set *Set, err error) {
+// newStep returns the set with the given entries and state, under the next serial number.
+func newStep(entries map[string][]byte, state State, now time.Time) (set *Set, err error) {
 	state.Serial, state.Since = state.Serial+1, now.Unix()
 	if entries[StateEntry], err = json.Marshal(state); err != nil {
 		return nil, err

@@ -6,40 +6,41 @@ import (
 	"slices"
 )
 
-// Report is what a replica or an edge replica says about its keys.
+// Report describes the keys that a replica or an edge replica uses.
 type Report struct {
-	Version Version // of the set that it uses
-	Problem string  `json:",omitempty"` // why it does not confirm that set, or has no later one
-	Served  uint64  `json:",omitempty"` // index of the log up to which it serves
-	Proxies []Proxy `json:",omitempty"` // that are connected to it, if the phase concerns them
+	Version Version // the version of the set that the replica uses
+	Problem string  `json:",omitempty"` // why the replica does not confirm that set, or cannot load a later one
+	Served  uint64  `json:",omitempty"` // the log index up to which the replica serves
+	Proxies []Proxy `json:",omitempty"` // the connected proxies, if the phase concerns them
 }
 
 // Proxy is a connected proxy.
 type Proxy struct {
 	Fleet, ID string
-	Done      bool `json:",omitempty"` // it has what the phase requires
+	Done      bool `json:",omitempty"` // Done means that the proxy has confirmed the phase.
 }
 
-// Survey is what the leader knows about those who use the keys.
+// Survey holds the reports that the leader has gathered from the replicas, edge replicas and proxies that use the keys.
 type Survey struct {
 	Replicas map[string]Report            // by ID, for all members of the group
 	Edges    map[string]map[string]Report // by cluster and pod, for all clusters with edge replicas
 	Fleets   map[string][]string          // the proxies that should be connected, for the fleets that the phase concerns
-	// Resealed is an index of the log from which on everything is sealed with the key in use, 0 = there is none yet.
+	// Resealed is a log index from which on all values are sealed with the key in use. Zero means that resealing has
+	// not finished.
 	Resealed uint64
 }
 
-// ConcernsProxies reports whether proxies must confirm the phase. The authority for traffic between clusters is derived
-// from the seal key.
+// ConcernsProxies reports whether proxies must confirm the phase. The seal key concerns proxies because the CA for
+// traffic between clusters is derived from it.
 func (s State) ConcernsProxies() bool {
-	return s.Is(Seal, Trust, Use, Drop, Manual) || s.Is(Proxies, Reissue)
+	return s.InPhase(Seal, Trust, Use, Drop, Manual) || s.InPhase(Proxies, Reissue)
 }
 
 // Reseals reports whether stored values are sealed again in this phase.
-func (s State) Reseals() bool { return s.Is(Seal, Reissue, Manual) }
+func (s State) Reseals() bool { return s.InPhase(Seal, Reissue, Manual) }
 
-// Agreed reports whether all replicas use the set.
-func (s *Set) Agreed(v Survey) bool {
+// IsUsedByAll reports whether all replicas use the set.
+func (s *Set) IsUsedByAll(v Survey) bool {
 	for _, r := range v.Replicas {
 		if r.Version != s.Version {
 			return false
@@ -48,10 +49,11 @@ func (s *Set) Agreed(v Survey) bool {
 	return len(v.Replicas) > 0
 }
 
-// WaitsFor names those who have not confirmed the set. If there are none, the rotation may advance.
+// WaitsFor describes the replicas, edge replicas and proxies that have not confirmed the set. If the result is empty,
+// the rotation may advance.
 func (s *Set) WaitsFor(v Survey) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(v.Replicas)) {
-		if why := s.objection(v.Replicas[id]); why != "" {
+		if why := s.unconfirmedReason(v.Replicas[id]); why != "" {
 			out = append(out, fmt.Sprintf("replica %s: %s", id, why))
 		} else if s.Reseals() && v.Replicas[id].Served < v.Resealed {
 			out = append(out, fmt.Sprintf("replica %s: it does not have the resealed values yet", id))
@@ -60,31 +62,31 @@ func (s *Set) WaitsFor(v Survey) (out []string) {
 	if s.Reseals() && v.Resealed == 0 {
 		out = append(out, "the leader: it has not resealed all values yet")
 	}
-	if s.Key != Peers { // edge replicas never see that authority
-		out = append(out, s.waitsForEdges(v)...)
+	if s.Key != Peers { // Edge replicas never see the peer CA.
+		out = append(out, s.pendingEdges(v)...)
 	}
 	if s.ConcernsProxies() {
-		out = append(out, s.waitsForProxies(v)...)
+		out = append(out, s.pendingProxies(v)...)
 	}
 	return out
 }
 
-// objection returns why a report does not confirm the set, "" = it does.
-func (s *Set) objection(r Report) string {
+// unconfirmedReason returns why a report does not confirm the set, or "" if it does.
+func (s *Set) unconfirmedReason(r Report) string {
 	if r.Problem == "" && r.Version != s.Version {
 		return "it does not have these keys yet"
 	}
 	return r.Problem
 }
 
-func (s *Set) waitsForEdges(v Survey) (out []string) {
+func (s *Set) pendingEdges(v Survey) (out []string) {
 	for _, cluster := range slices.Sorted(maps.Keys(v.Edges)) {
 		pods := v.Edges[cluster]
 		if len(pods) == 0 {
 			out = append(out, fmt.Sprintf("the edge replicas of cluster %s: none is connected", cluster))
 		}
 		for _, pod := range slices.Sorted(maps.Keys(pods)) {
-			if why := s.objection(pods[pod]); why != "" {
+			if why := s.unconfirmedReason(pods[pod]); why != "" {
 				out = append(out, fmt.Sprintf("edge replica %s of cluster %s: %s", pod, cluster, why))
 			}
 		}
@@ -92,8 +94,8 @@ func (s *Set) waitsForEdges(v Survey) (out []string) {
 	return out
 }
 
-func (s *Set) waitsForProxies(v Survey) (out []string) {
-	done := connected(v)
+func (s *Set) pendingProxies(v Survey) (out []string) {
+	done := connectedProxies(v)
 	for fleet, expected := range v.Fleets {
 		for _, id := range expected {
 			if _, ok := done[[2]string{fleet, id}]; !ok {
@@ -114,8 +116,9 @@ func (s *Set) waitsForProxies(v Survey) (out []string) {
 	return out
 }
 
-// connected returns for each connected proxy, by fleet and ID, whether all of its streams are done.
-func connected(v Survey) map[[2]string]bool {
+// connectedProxies returns the connected proxies, by fleet and ID. The value says whether all streams of the proxy have
+// confirmed the phase.
+func connectedProxies(v Survey) map[[2]string]bool {
 	reports := slices.Collect(maps.Values(v.Replicas))
 	for _, pods := range v.Edges {
 		reports = slices.AppendSeq(reports, maps.Values(pods))

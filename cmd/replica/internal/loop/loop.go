@@ -1,4 +1,4 @@
-// Package loop holds what the background loops of a replica wait and wake each other with.
+// Package loop provides helpers with which a replica's background loops sleep and wake each other.
 package loop
 
 import (
@@ -8,10 +8,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 )
 
-// After is time.After for a periodic loop: see group.Tick.
+// After is like time.After, but aligns the wake-up with other periodic loops. See group.Tick.
 func After(interval time.Duration) <-chan time.Time { return time.After(group.Tick(interval)) }
 
-// Every calls do at each interval until ctx is done, first after about one interval.
+// Every calls do periodically until ctx is done. The first call comes after about one interval.
 func Every(ctx context.Context, interval time.Duration, do func()) {
 	for {
 		select {
@@ -23,7 +23,7 @@ func Every(ctx context.Context, interval time.Duration, do func()) {
 	}
 }
 
-// Pause waits for a while, and reports whether ctx has not ended.
+// Pause waits until d has passed or ctx is done, and reports whether ctx is still active.
 func Pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -32,7 +32,7 @@ func Pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Notify puts a token into a channel that holds one.
+// Notify signals c without blocking. c must have a buffer of one.
 func Notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -40,10 +40,10 @@ func Notify(c chan struct{}) {
 	}
 }
 
-// A Starter runs a task of a replica in the background until the replica stops. An error of the task stops the replica.
+// A Starter runs a task in the background until the replica stops. If the task returns an error, the replica stops.
 type Starter func(what string, task func(context.Context) error)
 
-// Infallible adapts a task that cannot fail to a Starter.
+// Infallible wraps a task that cannot fail, so that it can be passed to a Starter.
 func Infallible(task func(context.Context)) func(context.Context) error {
 	return func(ctx context.Context) error { task(ctx); return nil }
 }

@@ -17,16 +17,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// namedCertificates is how many certificates of one cluster get a series: those that expire first.
-const namedCertificates = 20
+// maxCertificateSeries is how many certificates per cluster get a series. The certificates that expire first are
+// chosen.
+const maxCertificateSeries = 20
 
-// Certificates knows when the certificates expire that Envoys present. Only the leader fills it.
+// Certificates tracks the expiry of the certificates that Envoys present. Only the leader fills it.
 type Certificates struct {
 	collector[*Certificates]
 
 	mu       sync.Mutex
 	expiry   map[record.Key]int64
-	clusters map[string][]certificate // the first to expire first
+	clusters map[string][]certificate // sorted by expiry, earliest first
 }
 
 type certificate struct {
@@ -50,9 +51,10 @@ func newCertificates() *Certificates {
 	return c
 }
 
-// Follow reads all Secrets, and then each that changes, until ctx is done. It then forgets them.
+// Follow reads all Secrets, and then every Secret that changes, until ctx is done. It clears the metrics when it
+// returns.
 func (c *Certificates) Follow(ctx context.Context, from Secrets) error {
-	events, cancel := from.Store.Subscribe() // before the scan, so that no change falls in between
+	events, cancel := from.Store.Subscribe() // Subscribe before the scan, so that no change is missed.
 	defer cancel()
 	defer c.forget()
 	for e, ok := (store.Event{Reset: true}), true; ok; {
@@ -86,8 +88,9 @@ func (c *Certificates) readAll(ctx context.Context, from Secrets) error {
 	return err
 }
 
-// expiryOf returns when the certificate in a record expires, or zero if it has none. A Secret that cannot be used has
-// none: its listener is invalid. Only the first certificate of a chain counts, since clients may not need the others.
+// expiryOf returns when the certificate in a record expires, or zero if the record has none. An unusable Secret has no
+// certificate, and its listener is invalid. Only the first certificate of a chain counts, since clients may not need
+// the rest.
 func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
 	var sealed record.Secret
 	if r == nil || record.Unmarshal(r.Cur.Payload, &sealed) != nil || len(sealed.Sealed) == 0 {
@@ -101,7 +104,7 @@ func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
 	return pki.FirstExpiry(secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes())
 }
 
-// set records when a certificate expires; zero = there is none.
+// set records when a certificate expires. A zero time removes the certificate.
 func (c *Certificates) set(k record.Key, expiry time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,7 +145,7 @@ var certificateFamilies = []family[*Certificates]{
 		"of each cluster.",
 		func(c *Certificates, emit emit) {
 			for cluster, all := range c.clusters {
-				for _, one := range all[:min(len(all), namedCertificates)] {
+				for _, one := range all[:min(len(all), maxCertificateSeries)] {
 					emit(float64(one.expiry), cluster, "Secret "+one.key.Namespace+"/"+one.key.Name)
 				}
 			}

@@ -18,8 +18,9 @@ type family[T any] struct {
 	series func(T, emit)
 }
 
-// gauge repeats a first label "cluster" as "member". Thanos replaces the former with the external label that most
-// Prometheus servers have, and a label of the target renames it.
+// gauge returns a gauge family. If the first label is "cluster", gauge duplicates it as "member". The label "cluster"
+// is unreliable: Thanos replaces it with the external label that most Prometheus servers have, and Prometheus renames
+// it if the scrape target has the same label.
 func gauge[T any](name, help string, series func(T, emit), labels ...string) family[T] {
 	if len(labels) > 0 && labels[0] == "cluster" {
 		return gauge(name, help, func(from T, emit emit) {
@@ -57,7 +58,7 @@ func (c collector[T]) Collect(out chan<- prometheus.Metric) {
 		f.series(from, func(value float64, labels ...string) {
 			valid := make([]string, len(labels))
 			for i, l := range labels {
-				valid[i] = strings.ToValidUTF8(l, "?") // anything else panics
+				valid[i] = strings.ToValidUTF8(l, "?") // MustNewConstMetric panics on invalid UTF-8.
 			}
 			out <- prometheus.MustNewConstMetric(f.desc, f.kind, value, valid...)
 		})

@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Group is what only the leader knows.
+// Group holds the group-wide state that only the leader reports.
 type Group struct {
 	Replicas  []api.Replica
 	Proxies   []xds.Report
@@ -17,7 +17,7 @@ type Group struct {
 	Clusters  []Cluster
 	Rollbacks []record.Key
 	DNS       *DNS // DNS is nil unless hostnames are published.
-	// Problems calls add for each finding about an object; nil = there are none.
+	// Problems calls add for each finding about an object. Nil means that there are no findings.
 	Problems func(add func(cluster, severity, reason string))
 }
 
@@ -26,8 +26,8 @@ type Cluster struct {
 	Name            string
 	Paused          bool
 	Drained         int           // percent
-	Issued, Expires time.Time     // of its credentials; zero = unknown
-	Lag             time.Duration // of its slowest proxy
+	Issued, Expires time.Time     // the validity of the cluster's credentials, or zero if unknown
+	Lag             time.Duration // the lag of the cluster's slowest proxy
 	Rollout         *api.Rollout
 }
 

@@ -1,8 +1,8 @@
-// Package metrics holds the Prometheus metrics of a replica.
+// Package metrics provides the Prometheus metrics of a replica.
 //
 // The number of series depends on the member clusters, and never on the routes or tenants: objects are counted, and
 // only the first few that need attention are named. Counts are updated when an object changes, so a scrape reads no
-// object. No metric has the label namespace, which Prometheus uses for the namespace of the pod.
+// object. No metric has the label "namespace", which Prometheus uses for the namespace of the pod.
 package metrics
 
 import (
@@ -17,7 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// Metrics holds what a replica counts as it happens. All else is read during a scrape: see Watch.
+// Metrics holds the metrics that a replica updates as events happen. All other metrics are read during a scrape (see
+// Watch).
 type Metrics struct {
 	Registry     *prometheus.Registry
 	StatusWrites prometheus.Counter
@@ -28,7 +29,8 @@ type Metrics struct {
 	stages      *prometheus.HistogramVec
 }
 
-// buckets reach from a change on an idle group to a listener with many tenants, which is sent twice a minute.
+// buckets covers latencies from a change in an idle group up to a change of a listener with many tenants, which is sent
+// only twice a minute.
 var buckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}
 
 // New returns the metrics of a replica that has not started yet.
@@ -45,14 +47,15 @@ func New() *Metrics {
 			Help: "Histogram of the time that a change spends in a stage: compile, commit, " +
 				"assemble or ack. The leader observes it."}, []string{"stage"})}
 	for _, stage := range []string{api.StageCompile, api.StageCommit, api.StageAssemble, api.StageAck} {
-		m.stages.WithLabelValues(stage) // rate() misses the first observation of a series that did not exist
+		// Create the series now, because rate() misses the first observation of a new series.
+		m.stages.WithLabelValues(stage)
 	}
 	m.Registry.MustRegister(m.StatusWrites, m.Objects, m.Certificates, m.propagation, m.stages,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
-// Handler serves the metrics. If a collector panics, it logs that, and serves those of the others.
+// Handler serves the metrics. If a collector panics, the handler logs the panic, and serves the remaining metrics.
 func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError,
 		ErrorLog: slog.NewLogLogger(slog.Default().Handler(), slog.LevelError)})

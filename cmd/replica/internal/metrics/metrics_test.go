@@ -120,7 +120,7 @@ func secretKey(n int) record.Key {
 
 func TestRenewedCertificateMakesRoomForTheNext(t *testing.T) {
 	m := New()
-	for n := range namedCertificates + 2 {
+	for n := range maxCertificateSeries + 2 {
 		m.Certificates.set(secretKey(n), time.Unix(int64(100+n), 0))
 	}
 	m.Certificates.set(secretKey(0), time.Unix(1000, 0))
@@ -158,12 +158,12 @@ func filled(routes int) *Metrics {
 		return Group{Clusters: []Cluster{{Name: "eu", Issued: time.Unix(1, 0), Expires: time.Unix(2, 0)}}}, true
 	})
 	for n := range routes {
-		m.Objects.add(routeKey(n), object{kind: route, state: state(n % int(states))})
+		m.Objects.add(routeKey(n), object{kind: route, state: state(n % int(numStates))})
 	}
 	for n := range routes / 10 {
 		m.Certificates.set(secretKey(n), time.Unix(int64(1+n), 0))
 		for i, k := range []kind{gateway, listenerSet, policy} {
-			m.Objects.add(routeKey(routes*(i+1)+n), object{kind: k, state: state(n % int(states))})
+			m.Objects.add(routeKey(routes*(i+1)+n), object{kind: k, state: state(n % int(numStates))})
 		}
 	}
 	return m

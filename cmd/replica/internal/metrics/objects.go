@@ -11,44 +11,46 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// namedObjects is how many objects of one cluster, kind and state get a series of their own.
-const namedObjects = 5
+// maxObjectSeries is how many objects of one cluster, kind and state get a series of their own.
+const maxObjectSeries = 5
 
-// Objects counts Gateways, ListenerSets, routes and policies by their state. Each writer fills in its clusters.
+// Objects counts Gateways, ListenerSets, routes and policies by their state. Each replica counts only the clusters
+// whose statuses it writes.
 type Objects struct {
 	collector[*Objects]
 
 	mu       sync.Mutex
-	clusters map[string]*census
+	clusters map[string]*clusterObjects
 }
 
-// object is the place of an object in the census of its cluster.
+// object records the kind and state under which an object is counted.
 type object struct {
-	kind    kind
-	state   state
-	trouble *list.Element // nil = it is live
+	kind           kind
+	state          state
+	notLiveElement *list.Element // the object's element in clusterObjects.notLive, or nil if the object is live
 }
 
-// census holds the objects of one member cluster.
-type census struct {
+// clusterObjects holds the objects of one member cluster.
+type clusterObjects struct {
 	objects map[record.Key]object
-	count   [kinds][states]int
-	trouble [kinds][states]list.List // of trouble, the oldest first; none for live
+	count   [numKinds][numStates]int
+	notLive [numKinds][numStates]list.List // lists of notLiveObject, oldest first; empty for the state live
 }
 
-// trouble is an object that is not live.
-type trouble struct {
+// notLiveObject is an object in a state other than live.
+type notLiveObject struct {
 	key   record.Key
-	since time.Time // in this state
+	since time.Time // when the object entered its current state
 }
 
 func newObjects() *Objects {
-	o := &Objects{clusters: map[string]*census{}}
+	o := &Objects{clusters: map[string]*clusterObjects{}}
 	o.collector = collector[*Objects]{objectFamilies, func() (*Objects, bool) { return o, true }}
 	return o
 }
 
-// Set records the status of an object; nil = it no longer exists. It ignores the kinds that are not counted.
+// Set records the status of an object. A nil status means that the object no longer exists. Set ignores the kinds that
+// are not counted.
 func (o *Objects) Set(k record.Key, status any) {
 	kind, state, counted := classify(status)
 	o.mu.Lock()
@@ -72,12 +74,12 @@ func (o *Objects) Set(k record.Key, status any) {
 func (o *Objects) add(k record.Key, at object) {
 	c := o.clusters[k.Cluster]
 	if c == nil {
-		c = &census{objects: map[record.Key]object{}}
+		c = &clusterObjects{objects: map[record.Key]object{}}
 		o.clusters[k.Cluster] = c
 	}
 	c.count[at.kind][at.state]++
 	if at.state != live {
-		at.trouble = c.trouble[at.kind][at.state].PushBack(trouble{k, time.Now()})
+		at.notLiveElement = c.notLive[at.kind][at.state].PushBack(notLiveObject{k, time.Now()})
 	}
 	c.objects[k] = at
 }
@@ -85,8 +87,8 @@ func (o *Objects) add(k record.Key, at object) {
 func (o *Objects) remove(k record.Key, at object) {
 	c := o.clusters[k.Cluster]
 	c.count[at.kind][at.state]--
-	if at.trouble != nil {
-		c.trouble[at.kind][at.state].Remove(at.trouble)
+	if at.notLiveElement != nil {
+		c.notLive[at.kind][at.state].Remove(at.notLiveElement)
 	}
 	delete(c.objects, k)
 	if len(c.objects) == 0 {
@@ -111,16 +113,16 @@ func (o *Objects) Collect(out chan<- prometheus.Metric) {
 var objectFamilies = []family[*Objects]{
 	gauge("fleetgate_objects", "Only on the cluster's writer: objects by their state. The kind is Gateway, "+
 		"ListenerSet, Route or Policy.", func(o *Objects, emit emit) {
-		o.eachState(func(cluster string, c *census, k kind, s state) {
+		o.eachState(func(cluster string, c *clusterObjects, k kind, s state) {
 			emit(float64(c.count[k][s]), cluster, kindNames[k], stateNames[s])
 		})
 	}, "cluster", "kind", "state"),
 	gauge("fleetgate_object_not_live_seconds", "Only on the cluster's writer: how long an object has been in a "+
 		"state other than live. It names the 5 oldest of each cluster, kind and state.", func(o *Objects, emit emit) {
-		o.eachState(func(cluster string, c *census, k kind, s state) {
-			next := c.trouble[k][s].Front()
-			for n := 0; next != nil && n < namedObjects; n, next = n+1, next.Next() {
-				t, _ := next.Value.(trouble)
+		o.eachState(func(cluster string, c *clusterObjects, k kind, s state) {
+			next := c.notLive[k][s].Front()
+			for n := 0; next != nil && n < maxObjectSeries; n, next = n+1, next.Next() {
+				t, _ := next.Value.(notLiveObject)
 				exact, namespace, name := translate.ObjectOf(t.key)
 				emit(time.Since(t.since).Seconds(), cluster, kindNames[k], stateNames[s], exact+" "+namespace+"/"+name)
 			}
@@ -129,10 +131,10 @@ var objectFamilies = []family[*Objects]{
 }
 
 // eachState calls f for each cluster, kind and state. The caller holds mu.
-func (o *Objects) eachState(f func(cluster string, c *census, k kind, s state)) {
+func (o *Objects) eachState(f func(cluster string, c *clusterObjects, k kind, s state)) {
 	for cluster, c := range o.clusters {
-		for k := range kinds {
-			for s := range states {
+		for k := range numKinds {
+			for s := range numStates {
 				f(cluster, c, k, s)
 			}
 		}

@@ -10,25 +10,25 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Replica is what a replica knows of itself.
+// Replica holds the state that every replica reports about itself.
 type Replica struct {
 	Applied                 uint64
 	Leads, HasLeader, Ready bool
-	Refers                  bool // it sends its proxies to other replicas
+	RedirectsProxies        bool // The replica sends its proxies to other replicas.
 	FreeBytes               uint64
 	Compiled, ShardFailures uint64
-	Events                  uint64 // of all member clusters
+	Events                  uint64 // the events read from all member clusters
 	XDS                     xds.Stats
 	Members                 []Member
 	Keys                    []Key
-	Edge                    *Edge // nil = it is no edge replica
+	Edge                    *Edge // nil unless this is an edge replica
 }
 
-// Member is a member cluster as a replica reads it.
+// Member holds a replica's counts for one member cluster.
 type Member struct {
-	Name           string
-	Problems, Held int
-	Objects        int
+	Name                    string
+	Problems, HeldDeletions int
+	Objects                 int
 }
 
 // Key is a certificate that a replica presents.
@@ -37,10 +37,10 @@ type Key struct {
 	Expires, AuthorityExpires time.Time
 }
 
-// Edge is the connection of an edge replica to the group.
+// Edge describes the connection of an edge replica to the group.
 type Edge struct {
-	Connected bool
-	Current   time.Time // when the group last confirmed the copy; zero = unknown
+	Connected     bool
+	LastConfirmed time.Time // when the group last confirmed the edge replica's copy, or zero if unknown
 }
 
 var replicaFamilies = []family[Replica]{
@@ -61,7 +61,7 @@ var replicaFamilies = []family[Replica]{
 	gauge("fleetgate_replica_ready", "1 if this replica has its vote or needs none, has caught up and can write to its "+
 		"disk, or is an edge replica that has its copy, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Ready)) }),
 	gauge("fleetgate_replica_behind", "1 if this replica gets no changes while another one may, so that it sends its "+
-		"proxies there, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Refers)) }),
+		"proxies there, else 0.", func(r Replica, emit emit) { emit(oneIf(r.RedirectsProxies)) }),
 	gauge("fleetgate_volume_free_bytes", "Free space on the volume of the data directory.",
 		func(r Replica, emit emit) { emit(float64(r.FreeBytes)) }),
 	counter("fleetgate_routes_compiled_total", "Routes compiled by this replica.",
@@ -99,7 +99,7 @@ var replicaFamilies = []family[Replica]{
 			"see fleetgate cluster list.",
 		func(r Replica, emit emit) {
 			for _, m := range r.Members {
-				emit(float64(m.Held), m.Name)
+				emit(float64(m.HeldDeletions), m.Name)
 			}
 		}, "cluster"),
 
@@ -114,10 +114,10 @@ var replicaFamilies = []family[Replica]{
 		func(r Replica, emit emit) {
 			switch {
 			case r.Edge == nil:
-			case r.Edge.Current.IsZero():
+			case r.Edge.LastConfirmed.IsZero():
 				emit(math.Inf(1))
 			default:
-				emit(time.Since(r.Edge.Current).Seconds())
+				emit(time.Since(r.Edge.LastConfirmed).Seconds())
 			}
 		}),
 

@@ -8,23 +8,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// state summarizes the status of an object. Of several that apply, the highest counts.
+// state summarizes the status of an object. If several states apply, the highest wins.
 type state uint8
 
 const (
 	live       state = iota
-	unattached       // it names no Gateway of this installation, or no target that one serves
+	unattached       // the object names no Gateway of this installation, or no target that such a Gateway serves
 	overruled        // another route or policy takes precedence
-	pending          // proxies, their ACKs, an address or an object that it refers to are still missing
-	invalid          // its author has to correct it, or something that it refers to
+	pending          // proxies, their ACKs, an address or a referenced object are still missing
+	invalid          // the object, or an object that it refers to, has an invalid configuration
 	rejected
 	rolledBack
-	states
+	numStates
 )
 
-var stateNames = [states]string{"live", "unattached", "overruled", "pending", "invalid", "rejected", "rolled_back"}
+var stateNames = [numStates]string{"live", "unattached", "overruled", "pending", "invalid", "rejected", "rolled_back"}
 
-// kind groups the kinds of objects.
+// kind is the category under which an object is counted.
 type kind uint8
 
 const (
@@ -32,10 +32,10 @@ const (
 	listenerSet
 	route
 	policy
-	kinds
+	numKinds
 )
 
-var kindNames = [kinds]string{"Gateway", "ListenerSet", "Route", "Policy"}
+var kindNames = [numKinds]string{"Gateway", "ListenerSet", "Route", "Policy"}
 
 // classify returns the kind and the state of a status, and false for the kinds that are not counted.
 func classify(status any) (k kind, s state, counted bool) {
@@ -53,17 +53,17 @@ func classify(status any) (k kind, s state, counted bool) {
 		}
 		return listenerSet, s, true
 	case gatewayv1.RouteStatus:
-		return route, worst(status.Parents,
+		return route, worstState(status.Parents,
 			func(p gatewayv1.RouteParentStatus) state { return stateOf(p.Conditions) }), true
 	case gatewayv1.PolicyStatus:
-		return policy, worst(status.Ancestors,
+		return policy, worstState(status.Ancestors,
 			func(a gatewayv1.PolicyAncestorStatus) state { return stateOf(a.Conditions) }), true
 	}
 	return 0, 0, false
 }
 
-// worst returns the highest state at any parent of a route or ancestor of a policy.
-func worst[T any](parents []T, stateAt func(T) state) (out state) {
+// worstState returns the highest state among the parents of a route or the ancestors of a policy.
+func worstState[T any](parents []T, stateAt func(T) state) (out state) {
 	if len(parents) == 0 {
 		return unattached
 	}
@@ -84,7 +84,7 @@ func stateOfCondition(c api.Condition) state {
 	switch c.Type {
 	case record.ConditionHeadersEffective, record.ConditionHTTP3, record.ConditionDNS,
 		string(gatewayv1.GatewayConditionAddressesAssigned):
-		return live // it is served nevertheless, or Programmed says that it is not
+		return live // Either the object is served anyway, or its Programmed condition reports the problem.
 	}
 	if !c.Bad() {
 		return live

@@ -16,24 +16,24 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
-// currentTimeout limits the wait of a backup until this replica is current.
-const currentTimeout = 10 * time.Second
+// backupSyncTimeout limits how long a backup waits for this replica to catch up with the group.
+const backupSyncTimeout = 10 * time.Second
 
-// Backups takes backups of a member of the group.
+// Backups takes backups on a replica that is a member of the group.
 type Backups struct {
 	Store *store.Store
 	Group func() *group.Group // Group returns nil until this replica has joined.
-	// Keys returns the entries of the Secret with the group's keys, or none outside of Kubernetes.
+	// Keys returns the entries of the Secret with the group's keys, or nil outside of Kubernetes.
 	Keys func(context.Context) (map[string][]byte, error)
 }
 
-// NoBackup takes the place of Backups.Open in an edge replica.
+// NoBackup replaces Backups.Open in an edge replica, and always returns an error.
 func NoBackup(context.Context, api.BackupRequest) (*backup.Backup, error) {
 	return nil, admin.Errorf(http.StatusConflict,
 		"an edge replica has only a part of the state: ask a replica of the group")
 }
 
-// Open returns a backup for the admin port.
+// Open takes a backup for a request on the admin port.
 func (s Backups) Open(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
 	b, err := s.take(ctx, q)
 	if err != nil {
@@ -43,7 +43,7 @@ func (s Backups) Open(ctx context.Context, q api.BackupRequest) (*backup.Backup,
 }
 
 func (s Backups) take(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
-	if err := s.awaitCurrent(ctx); err != nil && !q.Stale {
+	if err := s.awaitCommitted(ctx); err != nil && !q.Stale {
 		return nil, fmt.Errorf("this replica may lack the newest changes (--stale accepts that): %w", err)
 	}
 	if s.Store.ClusterID() == "" {
@@ -68,8 +68,8 @@ func (s Backups) take(ctx context.Context, q api.BackupRequest) (*backup.Backup,
 	return b, nil
 }
 
-// awaitCurrent waits until the store has everything that the group has committed by now.
-func (s Backups) awaitCurrent(ctx context.Context) error {
+// awaitCommitted waits until the store has applied everything that the group has committed so far.
+func (s Backups) awaitCommitted(ctx context.Context) error {
 	g := s.Group()
 	if g == nil {
 		return errors.New("it is not a member of the group yet")
@@ -77,7 +77,7 @@ func (s Backups) awaitCurrent(ctx context.Context) error {
 	if err := g.Trouble(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
+	ctx, cancel := context.WithTimeout(ctx, backupSyncTimeout)
 	defer cancel()
 	index, err := g.AskCommitIndex(ctx)
 	if err != nil {

@@ -24,7 +24,7 @@ const (
 	releaseCall  call.Call[api.ReleaseRequest, api.ReleaseAnswer] = "release"
 )
 
-// Group is what Calls needs of a *group.Group.
+// Group is the subset of *group.Group that Calls uses.
 type Group interface {
 	ID() string
 	Members() []group.Member
@@ -32,15 +32,15 @@ type Group interface {
 	RaiseLevel(context.Context) error
 }
 
-// Calls answers the requests of operators that another replica, or this one, has passed on.
+// Calls handles the operator requests that an Operator has forwarded, from this replica or another one.
 type Calls struct {
 	Group     Group
 	Store     *store.Store
 	Registry  *registry.Registry
 	Registrar *remote.Registrar
-	// Release releases the deletions that this replica holds back, and returns how many.
+	// Release applies the deletions that this replica holds back, and returns their number.
 	Release func(context.Context, api.ReleaseRequest) int
-	// Format returns the format level, and who is behind.
+	// Format returns the group's format level, and the components that do not support the target level yet.
 	Format func() api.Format
 	Log    *slog.Logger
 }
@@ -55,7 +55,7 @@ func (c *Calls) Handle(m call.Mux) {
 	c.handleClusters(m)
 }
 
-// transfer hands leadership to another replica, on the leader.
+// transfer hands leadership to another replica. It runs on the leader.
 func (c *Calls) transfer(ctx context.Context, q api.TransferRequest) (none admin.None, err error) {
 	drained := func(rep store.Replica) bool { return rep.ID == q.Replica && rep.Drained }
 	switch {
@@ -70,7 +70,7 @@ func (c *Calls) transfer(ctx context.Context, q api.TransferRequest) (none admin
 	return none, c.Group.TransferLeadershipTo(ctx, q.Replica)
 }
 
-// finish raises the format level, on the leader.
+// finish finishes an upgrade by raising the format level. It runs on the leader.
 func (c *Calls) finish(ctx context.Context, q api.FinishRequest) (api.Format, error) {
 	f := c.Format()
 	if f.Level >= f.Target {

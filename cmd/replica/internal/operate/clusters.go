@@ -9,13 +9,13 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 )
 
-// ClusterCall returns the call for an action on a member cluster, which is the last element of its URL path.
+// ClusterCall returns the call for an action on a member cluster. action is the last element of the request's URL path.
 func ClusterCall[Q any](action string) call.Call[Q, api.ClusterAnswer] {
 	return call.Call[Q, api.ClusterAnswer](action + "-cluster")
 }
 
-// handleClusters registers the handlers for requests about member clusters. Only the leader is asked, because it knows
-// the configuration of all replicas.
+// handleClusters registers the handlers for requests about member clusters. These requests go only to the leader,
+// because it knows the configuration of all replicas.
 func (c *Calls) handleClusters(m call.Mux) {
 	handleCluster(m, "register", c.Registry.Register)
 	handleCluster(m, "pause", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
@@ -25,9 +25,9 @@ func (c *Calls) handleClusters(m call.Mux) {
 		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, false)
 	})
 	handleCluster(m, "rotate", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
-		return api.ClusterAnswer{}, c.Registry.Renew(ctx, q.Cluster)
+		return api.ClusterAnswer{}, c.Registry.RenewToken(ctx, q.Cluster)
 	})
-	handleCluster(m, "label", c.Registry.Label)
+	handleCluster(m, "label", c.Registry.ChangeLabels)
 	handleCluster(m, "check", c.Registry.Check)
 	handleCluster(m, "losses", c.Registry.Losses)
 	handleCluster(m, "edge", c.Registrar.EdgeManifests)
@@ -38,8 +38,8 @@ func (c *Calls) handleClusters(m call.Mux) {
 	})
 }
 
-// handleCluster lets f answer the call for an action. It decodes the request itself, to tell the operator what to do if
-// that fails.
+// handleCluster registers f as the handler for an action. It decodes the request itself, so that it can tell the
+// operator what to do if decoding fails.
 func handleCluster[Q any](m call.Mux, action string, f func(context.Context, Q) (api.ClusterAnswer, error)) {
 	ClusterCall[json.RawMessage](action).HandleAction(m,
 		func(ctx context.Context, body json.RawMessage) (api.ClusterAnswer, error) {

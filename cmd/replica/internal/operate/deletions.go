@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
-// releaseEverywhere releases deletions on every replica. Each replica reads all member clusters, so several may hold
-// back the same deletions.
+// releaseEverywhere tells every replica to apply the given held deletions. Each replica reads all member clusters, so
+// several replicas may hold back the same deletions.
 func (o *Operator) releaseEverywhere(ctx context.Context, q api.ReleaseRequest) (api.ReleaseAnswer, error) {
 	var most api.ReleaseAnswer
 	var errs []error
@@ -25,13 +25,13 @@ func (o *Operator) releaseEverywhere(ctx context.Context, q api.ReleaseRequest) 
 	return most, nil // A replica that did not answer relists the cluster, or loses its shards.
 }
 
-// ConfirmDeletions releases the deletions that an operator has confirmed.
+// ConfirmDeletions applies the held deletions that an operator has confirmed.
 func (o *Operator) ConfirmDeletions(ctx context.Context, q api.ReleaseRequest) (answer api.ReleaseAnswer, err error) {
 	if q.Cluster == "" || len(q.IDs) == 0 {
 		return answer, admin.Errorf(http.StatusBadRequest,
 			`the body must be {"cluster": "...", "ids": ["..."]}, as in heldDeletions of /v1/view`)
 	}
-	if _, err := o.Membership.Require(); err != nil {
+	if _, err := o.Membership.RequireGroup(); err != nil {
 		return answer, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)

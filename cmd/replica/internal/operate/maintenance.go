@@ -14,23 +14,23 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
-// Place records on which replica an operator wants a shard.
+// Place records the replica on which an operator wants a shard to run.
 func (o *Operator) Place(ctx context.Context, q api.PlaceRequest) (admin.None, error) {
-	return admin.None{}, o.accept(ctx, func(ctx context.Context, s *session.Session) error {
+	return admin.None{}, o.runChange(ctx, func(ctx context.Context, s *session.Session) error {
 		return o.place(ctx, s.Group, q)
 	})
 }
 
-// place proposes a placement. It tries again when the leader has changed the table in the meantime.
+// place proposes a shard placement. It retries if the leader has changed the shard table in the meantime.
 func (o *Operator) place(ctx context.Context, g *group.Group, q api.PlaceRequest) error {
-	if q.Replica != "" && !o.knows(q.Replica) {
-		return unknownName{fmt.Errorf("there is no replica %q", q.Replica)}
+	if q.Replica != "" && !o.hasReplica(q.Replica) {
+		return refusedError{fmt.Errorf("there is no replica %q", q.Replica)}
 	}
 	for {
 		version, shards := o.Store.Table()
 		i := slices.IndexFunc(shards, func(shard store.Shard) bool { return shard.ID == q.Shard })
 		if i < 0 {
-			return unknownName{fmt.Errorf("there is no shard %d, it may have been split: see fleetgate shard list", q.Shard)}
+			return refusedError{fmt.Errorf("there is no shard %d, it may have been split: see fleetgate shard list", q.Shard)}
 		}
 		if group.IsDryRun(ctx) {
 			return nil
@@ -51,37 +51,38 @@ func (o *Operator) place(ctx context.Context, g *group.Group, q api.PlaceRequest
 
 // Drain records whether a replica is drained for maintenance.
 func (o *Operator) Drain(ctx context.Context, q api.DrainRequest) (admin.None, error) {
-	return admin.None{}, o.accept(ctx, func(ctx context.Context, s *session.Session) error {
+	return admin.None{}, o.runChange(ctx, func(ctx context.Context, s *session.Session) error {
 		return o.drain(ctx, s.Group, q)
 	})
 }
 
 func (o *Operator) drain(ctx context.Context, g *group.Group, q api.DrainRequest) error {
-	if !o.knows(q.Replica) {
-		return unknownName{fmt.Errorf("there is no replica %q", q.Replica)}
+	if !o.hasReplica(q.Replica) {
+		return refusedError{fmt.Errorf("there is no replica %q", q.Replica)}
 	}
 	if group.IsDryRun(ctx) {
 		return nil
 	}
 	res, err := g.Propose(ctx, store.Command{Drain: &store.DrainCommand{Replica: q.Replica, Drained: q.Drained}})
 	if err == nil && res.Code != "" {
-		err = unknownName{errors.New(res.Message)}
+		err = refusedError{errors.New(res.Message)}
 	}
 	return err
 }
 
-// Transfer asks the leader to hand leadership on. Its answer is lost if the new leader is known first.
+// Transfer asks the leader to transfer leadership. The old leader's response is lost if this replica learns of the new
+// leader first, so Transfer ignores an error once the requested replica leads.
 func (o *Operator) Transfer(ctx context.Context, q api.TransferRequest) (admin.None, error) {
-	none, err := transferCall.OnLeader(o.Membership.Require)(ctx, q)
+	none, err := transferCall.ForwardToLeader(o.Membership.RequireGroup)(ctx, q)
 	if err != nil && q.Replica != "" && o.Membership.LeaderID() == q.Replica {
 		return none, nil
 	}
 	return none, err
 }
 
-func (o *Operator) knows(id string) bool { return slices.Contains(o.ReplicaIDs(), id) }
+func (o *Operator) hasReplica(id string) bool { return slices.Contains(o.ReplicaIDs(), id) }
 
-// ReplicaIDs returns the IDs on the list of replicas.
+// ReplicaIDs returns the IDs of all replicas in the store.
 func (o *Operator) ReplicaIDs() (ids []string) {
 	for _, rep := range o.Store.Replicas() {
 		ids = append(ids, rep.ID)

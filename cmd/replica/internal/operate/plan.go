@@ -17,10 +17,10 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 )
 
-// planCall passes a plan to a replica that reads its cluster.
+// planCall forwards a plan request to a replica that reads the plan's cluster.
 const planCall call.Call[relayedPlan, planOutcome] = "plan"
 
-// catchUpTimeout limits the wait of that replica for the index of the first.
+// catchUpTimeout limits how long the replica that receives a planCall waits to reach the sender's log index.
 const catchUpTimeout = 4 * time.Second
 
 type relayedPlan struct {
@@ -30,18 +30,18 @@ type relayedPlan struct {
 
 type planOutcome struct {
 	Result json.RawMessage `json:",omitempty"`
-	Status int             // Status is that of HTTP, if there is an Error.
+	Status int             // Status is the HTTP status, if Error is set.
 	Error  string
 }
 
-// PlanElsewhere implements planner.Handler.Elsewhere.
-func (o *Operator) PlanElsewhere(cluster string) planner.Remote {
+// RemotePlanner implements planner.Handler.FindRemote.
+func (o *Operator) RemotePlanner(cluster string) planner.Remote {
 	s := o.Membership.Session()
 	if s == nil || o.Registry.Get(cluster) == nil || s.Relay.Reader(cluster) == s.Relay.Self {
 		return nil
 	}
 	return func(ctx context.Context, body io.Reader) (json.RawMessage, error) {
-		lent, end := s.Relay.Lend(body)
+		lent, end := s.Relay.ShareBody(body)
 		defer end()
 		switch out, err := relay.Ask(ctx, s.Relay, planCall, cluster, relayedPlan{lent, o.Pipeline.ServedIndex()}); {
 		case group.IsUnknownCall(err):
@@ -57,7 +57,7 @@ func (o *Operator) PlanElsewhere(cluster string) planner.Remote {
 	}
 }
 
-// answerPlan makes a plan that another replica has passed on.
+// answerPlan computes a plan for a request that another replica has forwarded.
 func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, error) {
 	result, err := o.plan(ctx, q)
 	if err == nil {
@@ -71,7 +71,7 @@ func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, 
 }
 
 func (o *Operator) plan(ctx context.Context, q relayedPlan) (json.RawMessage, error) {
-	if _, err := o.Membership.Require(); err != nil {
+	if _, err := o.Membership.RequireGroup(); err != nil {
 		return nil, err
 	}
 	brief, cancel := context.WithTimeout(ctx, catchUpTimeout)
@@ -79,5 +79,5 @@ func (o *Operator) plan(ctx context.Context, q relayedPlan) (json.RawMessage, er
 	if err := o.Pipeline.Await(brief, q.Index); err != nil {
 		return nil, admin.Errorf(http.StatusServiceUnavailable, "the replica that reads the cluster lags: %w", err)
 	}
-	return o.Planner.Plan(ctx, o.Membership.Session().Relay.Open(ctx, q.Body))
+	return o.Planner.Plan(ctx, o.Membership.Session().Relay.OpenBody(ctx, q.Body))
 }

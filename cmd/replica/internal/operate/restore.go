@@ -17,21 +17,22 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
-// A Restorer accepts one archive on the admin port, if the installation is new. The replica must then restart.
+// A Restorer accepts one backup archive on the admin port, if the installation is new. The replica must then restart.
 type Restorer struct {
-	AtHome  bool // AtHome means that this replica runs in the home cluster. No other accepts an archive.
-	Key     *seal.Key
-	Config  func() group.Config
-	Marker  func() (group.Marker, error)
-	Request func(store io.Reader) error // Request makes the replica begin with a store's file at its next start.
-	Log     *slog.Logger
+	// InHomeCluster means that this replica runs in the home cluster. Replicas elsewhere refuse archives.
+	InHomeCluster bool
+	Key           *seal.Key
+	Config        func() group.Config
+	Marker        func() (group.Marker, error)
+	Request       func(store io.Reader) error // Request makes the replica load the given store file at its next start.
+	Log           *slog.Logger
 
 	restoring sync.Mutex // restoring stays locked once a backup is accepted.
 }
 
-// Restore accepts an archive.
+// Restore checks a backup archive, and schedules it to be restored when the replica restarts.
 func (r *Restorer) Restore(ctx context.Context, archive io.Reader) error {
-	if !r.AtHome {
+	if !r.InHomeCluster {
 		return admin.Errorf(http.StatusConflict,
 			"only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir")
 	}
@@ -50,8 +51,8 @@ func (r *Restorer) Restore(ctx context.Context, archive io.Reader) error {
 	return nil
 }
 
-// acceptBackup requests the restore of an archive. With an error it returns the HTTP status, which is 503 if another
-// attempt may succeed.
+// acceptBackup schedules the restore of an archive. On error it also returns the HTTP status, which is 503 if a retry
+// may succeed.
 func (r *Restorer) acceptBackup(ctx context.Context, archive io.Reader) (status int, err error) {
 	if err := group.CheckRestore(ctx, r.Config()); errors.Is(err, group.ErrHasState) {
 		return http.StatusConflict, err

@@ -16,31 +16,32 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// rollbackCall passes a rollback to a replica that has read the cluster, and so knows today's grants and policies.
-const rollbackCall call.Call[rollbackOrder, rollbackOutcome] = "rollback"
+// rollbackCall forwards a rollback to a replica that has read the cluster, and so knows the current ReferenceGrants and
+// policies.
+const rollbackCall call.Call[relayedRollback, rollbackOutcome] = "rollback"
 
-// passOnTimeout is longer than the other replica takes to give up.
-const passOnTimeout = 30 * time.Second
+// relayTimeout limits the wait for a forwarded rollback. It is longer than the receiving replica's own timeout.
+const relayTimeout = 30 * time.Second
 
-type rollbackOrder struct {
+type relayedRollback struct {
 	Request api.RollbackRequest
 	Preview bool
 }
 
 type rollbackOutcome struct {
 	Answer api.RollbackAnswer
-	Status int // of HTTP, if there is an Error
+	Status int // the HTTP status, if Error is set
 	Error  string
 }
 
-// Handle registers the handlers for the rollbacks and plans that other replicas pass on.
+// Handle registers the handlers for the rollbacks and plans that other replicas forward.
 func (o *Operator) Handle(m call.Mux) {
 	planCall.Handle(m, o.answerPlan)
-	rollbackCall.Handle(m, func(ctx context.Context, order rollbackOrder) (out rollbackOutcome, err error) {
-		if out.Answer, err = o.askVersions(ctx, order); err != nil {
+	rollbackCall.Handle(m, func(ctx context.Context, order relayedRollback) (out rollbackOutcome, err error) {
+		if out.Answer, err = o.rollBackLocally(ctx, order); err != nil {
 			out.Status, out.Error = http.StatusServiceUnavailable, err.Error()
 		}
-		if errors.As(err, new(unknownName)) {
+		if errors.As(err, new(refusedError)) {
 			out.Status = http.StatusConflict
 		}
 		return out, nil
@@ -49,31 +50,31 @@ func (o *Operator) Handle(m call.Mux) {
 
 // RollBack carries out an operator's request to begin or end a rollback.
 func (o *Operator) RollBack(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	// A preview has the earlier backends compiled, and drops them again.
-	return o.askReader(group.WithDryRun(ctx, false), rollbackOrder{q, group.IsDryRun(ctx)})
+	// Clear the dry-run flag, because even a preview has the earlier backends compiled, and then drops them again.
+	return o.dispatchRollback(group.WithDryRun(ctx, false), relayedRollback{q, group.IsDryRun(ctx)})
 }
 
 // PreviewRollback returns what RollBack would do.
 func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	return o.askReader(ctx, rollbackOrder{q, true})
+	return o.dispatchRollback(ctx, relayedRollback{q, true})
 }
 
-// askReader has an order carried out by a replica that has read its cluster, or else by this one. If the other one
-// does not answer, it may have done the work, so this one does not.
-func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.RollbackAnswer, error) {
+// dispatchRollback runs a rollback on a replica that has read the cluster, or else on this replica. If the other
+// replica does not respond, it may still have done the work, so this replica does not repeat the rollback.
+func (o *Operator) dispatchRollback(ctx context.Context, order relayedRollback) (api.RollbackAnswer, error) {
 	q, s := &order.Request, o.Membership.Session()
 	q.By = admin.User(ctx, q.By)
 	if o.Store.Level() < format.Resolving {
 		q.By = ""
 	}
 	if s == nil || o.Registry.Get(q.Cluster) == nil || s.Relay.Reader(q.Cluster) == s.Relay.Self {
-		return o.askVersions(ctx, order)
+		return o.rollBackLocally(ctx, order)
 	}
-	limited, cancel := context.WithTimeout(ctx, passOnTimeout)
+	limited, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
 	switch out, err := relay.Ask(limited, s.Relay, rollbackCall, q.Cluster, order); {
 	case group.IsUnknownCall(err):
-		return o.askVersions(ctx, order)
+		return o.rollBackLocally(ctx, order)
 	case err != nil:
 		return out.Answer, admin.Errorf(http.StatusServiceUnavailable, "%w", err)
 	case out.Error != "":
@@ -83,18 +84,18 @@ func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.Roll
 	}
 }
 
-func (o *Operator) askVersions(ctx context.Context, order rollbackOrder) (answer api.RollbackAnswer, err error) {
+func (o *Operator) rollBackLocally(ctx context.Context, order relayedRollback) (answer api.RollbackAnswer, err error) {
 	do := (*converge.Versions).RollBack
 	if order.Preview {
 		do = (*converge.Versions).Preview
 	}
-	err = o.accept(ctx, func(short context.Context, s *session.Session) error {
+	err = o.runChange(ctx, func(short context.Context, s *session.Session) error {
 		newest, err := s.Group.AskCommitIndex(short)
 		if err == nil {
 			answer, err = do(s.Versions, ctx, order.Request, newest)
 		}
-		if errors.As(err, new(converge.Refusal)) {
-			return unknownName{err}
+		if errors.As(err, new(converge.RefusedError)) {
+			return refusedError{err}
 		}
 		return err
 	})

@@ -12,26 +12,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A request must pass all its AccessPolicies. So a check of one policy is kept if any policy has it after the change,
-// in a form that admits no more. The text of settings only describes a loss, and never decides about it.
+// A request must pass all its AccessPolicies. So a policy's check is not lost if, after the change, any policy has an
+// equally strict or stricter check. The display text of settings only describes a loss, and is never used to detect
+// one.
 
-// policyChange has what is needed to find the lost checks of one policy.
+// policyChange pairs one AccessPolicy with the traces of a request before and after the change.
 type policyChange struct {
-	guard
-	before, after passage
+	enforcedPolicy
+	before, after requestTrace
 }
 
-// lostAccess describes the checks of AccessPolicies that one passage has and another lacks.
-func lostAccess(before, after passage) (out []string) {
+// lostAccess describes the AccessPolicy checks that a request passes before the change, but not after it.
+func lostAccess(before, after requestTrace) (out []string) {
 	for _, p := range before.guards {
 		c := policyChange{p, before, after}
 		same := c.successor()
 		if p.Guard.Problem != nil && same == nil {
 			out = append(out, p.String()+", which admits nobody today")
 		}
-		lost := append(c.lostRules(), c.lostInputs(same)...)
+		lost := append(c.lostRules(), c.lostHeaderTrust(same)...)
 		if same == nil || !p.equals(*same) {
-			lost = slices.Concat(c.lostLogin(), c.lostAddresses(), lost, c.lostOthers(same))
+			lost = slices.Concat(c.lostAuthn(), c.lostAddresses(), lost, c.lostOtherFields(same))
 		}
 		for _, text := range lost {
 			out = append(out, p.String()+": "+text)
@@ -40,32 +41,33 @@ func lostAccess(before, after passage) (out []string) {
 	return out
 }
 
-// successor returns the policy as it is after the change, nil = the passage no longer has it.
-func (c policyChange) successor() *guard {
-	if at := slices.IndexFunc(c.after.guards, c.isNamed); at >= 0 {
+// successor returns the policy as it is after the change, or nil if it no longer applies to the request.
+func (c policyChange) successor() *enforcedPolicy {
+	if at := slices.IndexFunc(c.after.guards, c.hasSameName); at >= 0 {
 		return &c.after.guards[at]
 	}
 	return nil
 }
 
-func (g guard) isNamed(other guard) bool { return g.String() == other.String() }
+func (g enforcedPolicy) hasSameName(other enforcedPolicy) bool { return g.String() == other.String() }
 
-// equals reports whether two guards are the same version of a policy without exceptions, which depend on a request.
-func (g guard) equals(other guard) bool {
+// equals reports whether g and other are the same version of a policy. Policies with authentication exceptions never
+// compare equal by spec, because exceptions depend on the request.
+func (g enforcedPolicy) equals(other enforcedPolicy) bool {
 	if g.spec != nil && other.spec != nil {
 		return g.text == other.text && len(g.Guard.Exceptions) == 0
 	}
 	return g.Policy == other.Policy && g.Guard.Digest == other.Guard.Digest
 }
 
-// mayReplace reports whether a policy after the change can be said to take the place of this one. What another policy
-// has had all along does not.
-func (c policyChange) mayReplace(q guard) bool {
-	return c.isNamed(q) || !slices.ContainsFunc(c.before.guards, q.isNamed)
+// mayReplace reports whether q, a policy after the change, can count as this policy's replacement. q must have the same
+// name, or be new to the request.
+func (c policyChange) mayReplace(q enforcedPolicy) bool {
+	return c.hasSameName(q) || !slices.ContainsFunc(c.before.guards, q.hasSameName)
 }
 
-// describe describes a field of the policy, and the values that take its place.
-func (c policyChange) describe(field string) string {
+// describeField describes a field of the policy, and the values that replace it after the change.
+func (c policyChange) describeField(field string) string {
 	var instead []string
 	for _, q := range c.after.guards {
 		if value := q.valueOf(field); value != "" && value != c.valueOf(field) && c.mayReplace(q) {
@@ -80,12 +82,12 @@ func (c policyChange) describe(field string) string {
 }
 
 // has reports whether the policy sets a field.
-func (g guard) has(field string) bool {
+func (g enforcedPolicy) has(field string) bool {
 	return slices.ContainsFunc(g.Settings, func(s record.Setting) bool { return s.Field == field })
 }
 
-// valueOf returns the text of a field for people, "" = the policy lacks the field.
-func (g guard) valueOf(field string) string {
+// valueOf returns the display text of a field, or "" if the policy does not set the field.
+func (g enforcedPolicy) valueOf(field string) string {
 	if at := slices.IndexFunc(g.Settings, func(s record.Setting) bool { return s.Field == field }); at >= 0 {
 		return g.Settings[at].Value
 	}
@@ -93,7 +95,7 @@ func (g guard) valueOf(field string) string {
 }
 
 // addresses returns the ranges that a policy allows and denies for all requests.
-func (g guard) addresses() (allow, deny []string) {
+func (g enforcedPolicy) addresses() (allow, deny []string) {
 	if g.spec != nil && g.access.Addresses != nil {
 		if g.access.Satisfy == policyv1.SatisfyAny && g.access.Authentication != nil {
 			return nil, g.access.Addresses.Deny
@@ -113,92 +115,95 @@ func textsOf(ranges []netip.Prefix) (out []string) {
 	return out
 }
 
-// trusted returns the ranges whose clients need no login.
-func (g guard) trusted() []string {
+// trustedRanges returns the address ranges whose clients need no authentication.
+func (g enforcedPolicy) trustedRanges() []string {
 	if g.spec == nil || g.access.Satisfy != policyv1.SatisfyAny || g.access.Addresses == nil {
 		return nil
 	}
 	return g.access.Addresses.Allow
 }
 
-// allowsOnly reports whether a policy refuses all addresses outside some ranges.
-func (g guard) allowsOnly(ranges []string) bool {
+// allowsOnly reports whether the policy denies all addresses outside the given ranges.
+func (g enforcedPolicy) allowsOnly(ranges []string) bool {
 	allow, _ := g.addresses()
-	return len(allow) > 0 && within(allow, ranges)
+	return len(allow) > 0 && rangesWithin(allow, ranges)
 }
 
 func (c policyChange) lostAddresses() (out []string) {
 	allow, deny := c.addresses()
-	if len(allow) > 0 && !slices.ContainsFunc(c.after.guards, func(q guard) bool { return q.allowsOnly(allow) }) {
-		out = append(out, c.describe("addresses.allow"))
+	if len(allow) > 0 && !slices.ContainsFunc(c.after.guards, func(q enforcedPolicy) bool { return q.allowsOnly(allow) }) {
+		out = append(out, c.describeField("addresses.allow"))
 	}
 	var denied []string
 	for _, q := range c.after.guards {
 		_, own := q.addresses()
 		denied = append(denied, own...)
 	}
-	if !within(deny, denied) {
-		out = append(out, c.describe("addresses.deny"))
+	if !rangesWithin(deny, denied) {
+		out = append(out, c.describeField("addresses.deny"))
 	}
 	return out
 }
 
-// lostRules describes the rules of the policy, unless the clients that they refuse are still refused.
+// lostRules describes the policy's rules as a loss, unless every client that they deny is still denied after the
+// change.
 func (c policyChange) lostRules() []string {
-	if slices.ContainsFunc(c.after.guards, func(q guard) bool { return len(c.forgeable(q)) > 0 }) {
-		c.before.sampled, c.after.sampled = false, false // The header of a sample would stand for two values.
+	if slices.ContainsFunc(c.after.guards, func(q enforcedPolicy) bool { return len(c.forgeableHeaders(q)) > 0 }) {
+		// A sample's header could then mean either the client's value or the verified value.
+		c.before.sampled, c.after.sampled = false, false
 	}
 	was := c.before.rules(c.String(), fieldRules)
-	keeps := func(q guard) bool {
+	keeps := func(q enforcedPolicy) bool {
 		return q.has(fieldRules) && admitsNoMore(c.after.rules(q.String(), fieldRules), was) &&
-			(c.isNamed(q) || len(c.forgeable(q)) == 0) // lostInputs describes those of the successor.
+			// lostHeaderTrust reports the successor's forgeable headers.
+			(c.hasSameName(q) || len(c.forgeableHeaders(q)) == 0)
 	}
 	if !c.has(fieldRules) || admitsNoMore(admitAll, was) || slices.ContainsFunc(c.after.guards, keeps) {
 		return nil
 	}
-	return []string{c.describe(fieldRules)}
+	return []string{c.describeField(fieldRules)}
 }
 
-// lostOthers describes the lost leaves that no other method judges. same is the successor.
-func (c policyChange) lostOthers(same *guard) []string {
+// lostOtherFields describes the weakened spec fields that no other method checks. same is the policy's successor.
+func (c policyChange) lostOtherFields(same *enforcedPolicy) []string {
 	if c.spec == nil || same != nil && same.spec == nil {
 		return nil
 	}
-	was, now := maps.Clone(c.leaves), leaves{}
+	was, now := maps.Clone(c.leaves), leafValues{}
 	if same != nil {
 		now = maps.Clone(same.leaves)
 	}
-	for _, l := range []leaves{was, now} {
-		maps.DeleteFunc(l, func(path string, _ any) bool { return isPartOf(path, fieldLogin) })
+	for _, l := range []leafValues{was, now} {
+		maps.DeleteFunc(l, func(path string, _ any) bool { return isWithinField(path, fieldAuthn) })
 	}
-	return accessPolicyTable.lost("", was, now)
+	return accessPolicyTable.describeLosses("", was, now)
 }
 
-const fieldLogin = "authentication"
+const fieldAuthn = "authentication"
 
-// logins returns the fields of authentication that a policy has, such as "authentication.jwt".
-func (g guard) logins() (out []string) {
+// authnMethods returns the paths of the policy's authentication methods, such as "authentication.jwt".
+func (g enforcedPolicy) authnMethods() (out []string) {
 	if g.spec == nil {
 		return nil
 	}
 	for path := range g.leaves {
-		if rest, ok := strings.CutPrefix(path, fieldLogin+"."); ok {
+		if rest, ok := strings.CutPrefix(path, fieldAuthn+"."); ok {
 			name, _, _ := strings.Cut(rest, ".")
-			out = append(out, fieldLogin+"."+name)
+			out = append(out, fieldAuthn+"."+name)
 		}
 	}
 	return distinct(out)
 }
 
-// lostLogin describes how clients can enter after the change that the authentication of the policy refuses today.
-func (c policyChange) lostLogin() []string {
-	if !c.Guard.Authenticates && len(c.logins()) == 0 {
+// lostAuthn describes how the change admits clients that the policy's authentication denies today.
+func (c policyChange) lostAuthn() []string {
+	if !c.Guard.Authenticates && len(c.authnMethods()) == 0 {
 		return nil
 	}
 	var least []string
 	for _, q := range c.after.guards {
-		lost, related := c.opened(q)
-		if q.allowsOnly(c.trusted()) || related && len(lost) == 0 {
+		lost, related := c.authnLosses(q)
+		if q.allowsOnly(c.trustedRanges()) || related && len(lost) == 0 {
 			return c.lostHeaders()
 		}
 		if related && c.mayReplace(q) && (least == nil || len(lost) < len(least)) {
@@ -209,77 +214,77 @@ func (c policyChange) lostLogin() []string {
 		return least
 	}
 	for _, s := range c.Settings {
-		if isPartOf(s.Field, fieldLogin) || isPartOf(s.Field, "claims") {
+		if isWithinField(s.Field, fieldAuthn) || isWithinField(s.Field, "claims") {
 			least = append(least, fmt.Sprintf("%s (%s)", s.Field, s.Value))
 		}
 	}
 	if least == nil {
-		return []string{fieldLogin}
+		return []string{fieldAuthn}
 	}
 	return least
 }
 
-// opened describes the ways in which the authentication of another policy admits more than that of this one. related is
-// false if the two have no login in common, or if that is not known.
-func (c policyChange) opened(q guard) (out []string, related bool) {
+// authnLosses describes how the authentication of q admits more clients than this policy's authentication. related is
+// false if the two policies share no authentication method, or if a spec is unknown.
+func (c policyChange) authnLosses(q enforcedPolicy) (out []string, related bool) {
 	if c.spec == nil || q.spec == nil {
 		return nil, false
 	}
-	addsWay := !within(q.trusted(), c.trusted())
-	for _, login := range q.logins() {
-		if !slices.Contains(c.logins(), login) {
-			addsWay = true
+	addsMethod := !rangesWithin(q.trustedRanges(), c.trustedRanges())
+	for _, method := range q.authnMethods() {
+		if !slices.Contains(c.authnMethods(), method) {
+			addsMethod = true
 			continue
 		}
-		out, related = append(out, c.weakened(login, q)...), true
+		out, related = append(out, c.methodLosses(method, q)...), true
 	}
-	if addsWay {
-		out = append(out, fmt.Sprintf("%s, by satisfy (%s)", fieldLogin, q.valueOf("satisfy")))
+	if addsMethod {
+		out = append(out, fmt.Sprintf("%s, by satisfy (%s)", fieldAuthn, q.valueOf("satisfy")))
 	}
 	for _, e := range c.after.rules(q.String(), fieldExceptions) {
 		if !admitsNoMore([]record.AccessRule{e}, c.before.rules(c.String(), fieldExceptions)) {
-			out = append(out, fmt.Sprintf("%s, by %s (%s)", fieldLogin, fieldExceptions, e.Text))
+			out = append(out, fmt.Sprintf("%s, by %s (%s)", fieldAuthn, fieldExceptions, e.Text))
 		}
 	}
 	return slices.Compact(out), related
 }
 
-// weakened describes the losses within a login that both policies have.
-func (c policyChange) weakened(login string, q guard) []string {
-	out := accessPolicyTable.lost(login+".", c.leaves, q.leaves)
-	refers := func(path string) bool { return isPartOf(path, login) && strings.HasSuffix(path, "Ref.name") }
+// methodLosses describes the weakened settings of an authentication method that both policies use.
+func (c policyChange) methodLosses(method string, q enforcedPolicy) []string {
+	out := accessPolicyTable.describeLosses(method+".", c.leaves, q.leaves)
+	refers := func(path string) bool { return isWithinField(path, method) && strings.HasSuffix(path, "Ref.name") }
 	if c.Policy.Namespace != q.Policy.Namespace && slices.ContainsFunc(slices.Collect(maps.Keys(c.leaves)), refers) {
-		out = append(out, fmt.Sprintf("%s, whose objects become those of the namespace %s", login, q.Policy.Namespace))
+		out = append(out, fmt.Sprintf("%s, whose objects become those of the namespace %s", method, q.Policy.Namespace))
 	}
-	if login != fieldLogin+".jwt" && login != fieldLogin+".oidc" {
+	if method != fieldAuthn+".jwt" && method != fieldAuthn+".oidc" {
 		return out
 	}
 	for _, claim := range c.access.Claims {
-		if !slices.ContainsFunc(q.access.Claims, func(now policyv1.Claim) bool { return asksNoLess(now, claim) }) {
-			out = append(out, c.describe("claims."+claim.Name))
+		if !slices.ContainsFunc(q.access.Claims, func(now policyv1.Claim) bool { return isAtLeastAsStrict(now, claim) }) {
+			out = append(out, c.describeField("claims."+claim.Name))
 		}
 	}
 	return out
 }
 
-// asksNoLess reports whether a condition on a claim is another one, except for values that it no longer accepts.
-func asksNoLess(now, was policyv1.Claim) bool {
+// isAtLeastAsStrict reports whether the claim condition now equals was, except that it may accept fewer values.
+func isAtLeastAsStrict(now, was policyv1.Claim) bool {
 	values := now.AnyOf
 	now.AnyOf = was.AnyOf
-	return among(values, was.AnyOf) && reflect.DeepEqual(now, was)
+	return isSubset(values, was.AnyOf) && reflect.DeepEqual(now, was)
 }
 
 // lostHeaders describes the headers that the policy sets today, and that a client could set after the change.
 func (c policyChange) lostHeaders() (out []string) {
-	for _, name := range c.sets() {
-		if !slices.ContainsFunc(c.after.guards, func(q guard) bool { return slices.Contains(q.sets(), name) }) {
+	for _, name := range c.headersSet() {
+		if !slices.ContainsFunc(c.after.guards, func(q enforcedPolicy) bool { return slices.Contains(q.headersSet(), name) }) {
 			out = append(out, "the header "+name+", which a client could then set")
 		}
 	}
 	return out
 }
 
-func (g guard) sets() []string {
+func (g enforcedPolicy) headersSet() []string {
 	if g.Guard.Headers == nil {
 		return nil
 	}

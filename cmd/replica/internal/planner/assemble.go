@@ -13,9 +13,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// assemble sets both sides of the comparison. The requests of a log may go to any host, so a replay takes all.
+// assemble builds the snapshots before and after the change. A replay needs all records, because a logged request may
+// go to any host.
 func (c *comparison) assemble(newer map[record.Key]*record.Content, replay bool) error {
-	if !replay && !c.whole {
+	if !replay && !c.compileAll {
 		if done, err := c.assembleExcerpt(newer); done || err != nil {
 			return err
 		}
@@ -25,22 +26,22 @@ func (c *comparison) assemble(newer map[record.Key]*record.Content, replay bool)
 		cluster = ""
 	}
 	records := c.State.Copy(cluster)
-	if err := c.checkRoom(records.Len() + len(newer)); err != nil {
+	if err := c.checkMemory(records.Len() + len(newer)); err != nil {
 		return err
 	}
-	c.before, c.rewritten = newSide(records.Assemble(nil)), routesAmong(newer, records)
+	c.before, c.affectedRoutes = newSnapshot(records.Assemble(nil)), changedRoutes(newer, records)
 	c.setAfter(records, newer)
 	return nil
 }
 
-// assembleExcerpt assembles only what the change can affect. It reports false if that is not known, or if the excerpt
-// as it is today differs from what is served.
+// assembleExcerpt assembles only the records that the change can affect. It returns false if those records cannot be
+// determined, or if assembling them without the change does not reproduce the live configuration.
 func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done bool, _ error) {
 	x, ok := c.State.Excerpt(newer)
 	if !ok {
 		return false, nil
 	}
-	if err := c.checkRoom(x.Len() + len(newer)); err != nil {
+	if err := c.checkMemory(x.Len() + len(newer)); err != nil {
 		return false, err
 	}
 	before := x.Assemble(nil)
@@ -52,9 +53,9 @@ func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done
 	if !x.Resembles(before) || slices.ContainsFunc(x.Exposed, differs) {
 		return false, nil
 	}
-	c.before, c.rewritten = newSide(before), map[record.Object]bool{}
+	c.before, c.affectedRoutes = newSnapshot(before), map[record.Object]bool{}
 	for _, k := range x.Changed {
-		c.rewritten[routeOf(k)] = true
+		c.affectedRoutes[routeOf(k)] = true
 	}
 	c.setAfter(x.Records, newer)
 	return true, nil
@@ -63,19 +64,19 @@ func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done
 func (c *comparison) setAfter(records assemble.Records, newer map[record.Key]*record.Content) {
 	c.after = c.before
 	if len(newer) > 0 {
-		c.after = newSide(records.Assemble(newer))
+		c.after = newSnapshot(records.Assemble(newer))
 	}
 }
 
-// routeOf returns the route of a record, as in explain.Answer.Object.
+// routeOf returns the route that a record key names, in the form of explain.Answer.Object.
 func routeOf(k record.Key) (o record.Object) {
 	o.Kind, o.Namespace, o.Name = translate.ObjectOf(k)
 	return o
 }
 
-// routesAmong returns the routes among the records that a change writes. It returns nil if there are also records that
-// can change the answers of other routes.
-func routesAmong(newer map[record.Key]*record.Content, live assemble.Records) map[record.Object]bool {
+// changedRoutes returns the routes among the records that a change writes. It returns nil if the change also writes
+// records that can affect other routes.
+func changedRoutes(newer map[record.Key]*record.Content, live assemble.Records) map[record.Object]bool {
 	out := map[record.Object]bool{}
 	for k := range newer {
 		added := live.Hash(k) == "" && (k.Kind == record.KindBackend || k.Kind == record.KindEndpoints)
@@ -88,18 +89,18 @@ func routesAmong(newer map[record.Key]*record.Content, live assemble.Records) ma
 	return out
 }
 
-// bytesPerItem is the most memory that a plan is taken to need for an object that it compiles, or for a record on both
-// of its sides. TestMeasurePlan shows what it takes.
+// bytesPerItem is an upper estimate of the memory that a plan needs for one compiled object, or for one record in both
+// snapshots. TestMeasurePlan measures the actual use.
 const bytesPerItem = 16 << 10
 
-// checkRoom returns an error if so many objects or records might get the replica killed for its memory.
-func (c *change) checkRoom(items int) error {
+// checkMemory returns an error if the given number of objects or records might make the replica run out of memory.
+func (c *change) checkMemory(items int) error {
 	need := int64(items) * bytesPerItem
-	if c.Room == nil || need <= c.Room() {
+	if c.FreeMemory == nil || need <= c.FreeMemory() {
 		return nil
 	}
-	runtime.GC() // The last one may have counted an earlier plan.
-	if room := c.Room(); need > room {
+	runtime.GC() // The last collection may have counted the memory of an earlier plan.
+	if room := c.FreeMemory(); need > room {
 		return Errorf(http.StatusUnprocessableEntity, "this plan may need %d MiB of memory, and the replica has %d MiB "+
 			"to spare: give it more, or check the manifests with fleetgate translate", need>>20+1, max(room, 0)>>20)
 	}

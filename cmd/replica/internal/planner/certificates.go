@@ -9,12 +9,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// noteCertificates notes what would be wrong with the certificates of the Gateways and ListenerSets that change, or
-// whose Secrets do, and for the hostnames of the routes that change. newer has the records that the change writes.
+// noteCertificates adds a note for each certificate problem that would exist after the change. It checks the Gateways
+// and ListenerSets that change or whose Secrets change, and the hostnames of changed routes. newer holds the records
+// that the change writes.
 func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now time.Time) {
 	changes := func(k record.Key) bool { return newer[k] != nil }
 	owners := slices.DeleteFunc(c.after.SortedKeys(record.KindGateway, record.KindListenerSet), func(k record.Key) bool {
-		return !changes(k) && !slices.ContainsFunc(problems.Declared(c.after.State, k), func(l record.Listener) bool {
+		return !changes(k) && !slices.ContainsFunc(problems.DeclaredListeners(c.after.State, k), func(l record.Listener) bool {
 			return slices.ContainsFunc(l.SecretKeys, changes)
 		})
 	})
@@ -26,7 +27,7 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 			}
 		}
 	}
-	live := problems.Served(c.before.State, c.Open)
+	live := problems.ServedCertificates(c.before.State, c.Open)
 	read := func(k record.Key) (problems.Certificate, bool) {
 		compiled, _ := c.certificates.Load(string(translate.SecretContext(k)))
 		if certificate, ok := compiled.(problems.Certificate); ok {
@@ -35,7 +36,7 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 		}
 		return live(k)
 	}
-	for _, f := range problems.OfCertificates(c.after.State, owners, hosts, read, now) {
-		c.note("%s", f)
+	for _, f := range problems.CertificateFindings(c.after.State, owners, hosts, read, now) {
+		c.addNote("%s", f)
 	}
 }

@@ -20,17 +20,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
-// change is a proposal as the events that the cluster would deliver if it were applied.
+// change holds a proposal, converted to the watch events that the cluster would deliver if the proposal were applied.
 type change struct {
 	Live
-	events  []event.Event
-	changed map[string]bool            // the objects of events, by name
-	places  map[event.Ref]string       // of the objects in the manifests
-	applied map[event.Ref]event.Object // the same objects
-	fetched map[event.Ref]event.Object // from the API server, nil = it does not exist
-	global  bool                       // it changes a global policy
-	result  plan.Result
-	// certificates has the problems.Certificate of each Secret that was compiled, by translate.SecretContext.
+	events    []event.Event
+	changed   map[string]bool            // the names of the objects in events
+	positions map[event.Ref]string       // where each object appears in the manifests
+	applied   map[event.Ref]event.Object // the objects in the manifests
+	fetched   map[event.Ref]event.Object // objects read from the API server; nil if the object does not exist
+	global    bool                       // The proposal changes a global policy.
+	result    plan.Result
+	// certificates holds the problems.Certificate of each compiled Secret, keyed by translate.SecretContext.
 	certificates sync.Map
 }
 
@@ -39,27 +39,28 @@ func newChange(live Live, p plan.Proposal) (*change, error) {
 		return nil, Errorf(http.StatusRequestEntityTooLarge, "the change has %d objects, the limit is %d", n,
 			plan.MaxObjects)
 	}
-	c := &change{Live: live, changed: map[string]bool{}, places: map[event.Ref]string{},
+	c := &change{Live: live, changed: map[string]bool{}, positions: map[event.Ref]string{},
 		applied: map[event.Ref]event.Object{}, fetched: map[event.Ref]event.Object{},
 		result: plan.Result{Cluster: p.Cluster}}
 	if live.Paused {
-		c.note("the cluster is paused: this plan leaves out what has changed there since, which takes effect at resume")
+		c.addNote("the cluster is paused: this plan leaves out what has changed there since, which takes effect at resume")
 	}
-	created := metav1.NewTime(time.Now().Add(time.Hour)) // later than all objects, whatever the cluster's clock says
+	// New objects must be younger than all live objects, even if the cluster's clock is ahead.
+	created := metav1.NewTime(time.Now().Add(time.Hour))
 	for _, o := range p.Objects {
 		if err := c.apply(o, created); err != nil {
 			return nil, err
 		}
 	}
-	for _, ref := range c.withContents(p.Deleted) {
+	for _, ref := range c.withNamespaceContents(p.Deleted) {
 		c.remove(ref)
 	}
 	c.assumePods()
 	return c, nil
 }
 
-// note adds a note, unless there are many already.
-func (c *change) note(format string, args ...any) {
+// addNote adds a note to the result. It drops notes beyond a fixed limit.
+func (c *change) addNote(format string, args ...any) {
 	const most = 50
 	switch n := len(c.result.Notes); {
 	case n < most:
@@ -69,17 +70,17 @@ func (c *change) note(format string, args ...any) {
 	}
 }
 
-// live returns a live object, or nil.
-func (c *change) live(ref event.Ref) event.Object {
+// liveObject returns the cluster's current version of an object, or nil.
+func (c *change) liveObject(ref event.Ref) event.Object {
 	packed := c.Objects.Get(ref)
 	if packed == nil {
 		return nil
 	}
-	o, _ := packed.Object() // the compiler treats one that cannot be decoded as unknown
+	o, _ := packed.Object() // An object that cannot be decoded is nil here, and unknown to the compiler.
 	return o
 }
 
-// apply adds the event of a manifest, unless the cluster has the same object.
+// apply adds a create or update event for a manifest, unless the cluster already has an identical object.
 func (c *change) apply(m plan.Object, created metav1.Time) error {
 	kind := kinds.Named(m.Kind)
 	if kind.Name == "" {
@@ -91,33 +92,34 @@ func (c *change) apply(m plan.Object, created metav1.Time) error {
 		return Errorf(http.StatusBadRequest, "%s: not the JSON of a %s", m.Place, m.Kind)
 	}
 	e := event.Of(o)
-	c.places[e.Ref()], c.applied[e.Ref()] = m.Place, o
-	old := c.live(e.Ref())
+	c.positions[e.Ref()], c.applied[e.Ref()] = m.Place, o
+	old := c.liveObject(e.Ref())
 	switch {
 	case old == nil:
 		o.SetUID("planned")
 		o.SetGeneration(1)
 		o.SetCreationTimestamp(created)
-		c.add(e, "create")
+		c.addEvent(e, "create")
 	case !merge(old, o, m.Unlabel):
 		o.SetUID(old.GetUID())
 		o.SetGeneration(old.GetGeneration() + 1)
 		o.SetCreationTimestamp(old.GetCreationTimestamp())
-		c.add(e, "change")
+		c.addEvent(e, "change")
 	}
 	return nil
 }
 
-// add adds an event. The result does not say whether a Secret or a ConfigMap differs, which would confirm a guess of
-// its content.
-func (c *change) add(e event.Event, action string) {
+// addEvent adds an event, and lists it in the result. It does not list a created or changed Secret or ConfigMap,
+// because that would let a caller confirm a guess of the content.
+func (c *change) addEvent(e event.Event, action string) {
 	c.events, c.changed[e.Ref().String()] = append(c.events, e), true
 	if action == "delete" || !translate.ByName(e.Kind) {
 		c.result.Changes.Add(plan.Change{Action: action, Object: e.Ref().String()})
 	}
 }
 
-// merge gives an object what `kubectl apply` would keep of its live version, and reports whether both are the same.
+// merge copies into o the fields of its live version that `kubectl apply` would keep. It reports whether the two
+// objects are then the same.
 func merge(old, o event.Object, unlabel []string) (same bool) {
 	switch o := o.(type) {
 	case *corev1.Namespace:
@@ -134,7 +136,7 @@ func merge(old, o event.Object, unlabel []string) (same bool) {
 	return api.SpecHash(old) == api.SpecHash(o)
 }
 
-// mergeLabels is merge for labels.
+// mergeLabels is like merge, but handles only labels.
 func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
 	labels := map[string]string{}
 	maps.Copy(labels, old.GetLabels())
@@ -144,7 +146,7 @@ func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
 	return maps.Equal(labels, old.GetLabels())
 }
 
-// mergeService is merge for the fields that the compiler reads.
+// mergeService is like merge, but handles only the Service fields that the compiler reads.
 func mergeService(old corev1.ServiceSpec, s *corev1.ServiceSpec) (same bool) {
 	s.ClusterIP = cmp.Or(s.ClusterIP, old.ClusterIP)
 	if len(s.IPFamilies) == 0 {
@@ -154,8 +156,8 @@ func mergeService(old corev1.ServiceSpec, s *corev1.ServiceSpec) (same bool) {
 		maps.Equal(s.Selector, old.Selector) && slices.EqualFunc(s.Ports, old.Ports, samePort)
 }
 
-// withContents adds the objects in the namespaces among some objects.
-func (c *change) withContents(refs []event.Ref) []event.Ref {
+// withNamespaceContents returns refs, followed by the objects inside each Namespace that refs lists.
+func (c *change) withNamespaceContents(refs []event.Ref) []event.Ref {
 	var contents []event.Ref
 	for _, ref := range refs {
 		if ref.Kind != "Namespace" || ref.Name == "" {
@@ -171,10 +173,10 @@ func (c *change) withContents(refs []event.Ref) []event.Ref {
 	return slices.Concat(refs, contents)
 }
 
-// remove adds the event of a deletion, unless the object is known not to exist.
+// remove adds a delete event, unless the object is known not to exist.
 func (c *change) remove(ref event.Ref) {
 	mayExist := c.Objects.Get(ref) != nil || translate.ByName(ref.Kind) && c.Read != nil
 	if mayExist && !c.changed[ref.String()] {
-		c.add(event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, "delete")
+		c.addEvent(event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, "delete")
 	}
 }

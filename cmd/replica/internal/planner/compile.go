@@ -21,15 +21,15 @@ const (
 	parallelReads = 4
 )
 
-// compile returns the records that the change writes, and nil for those that it deletes. Only the owner of a namespace
-// has its Secrets, so a replica cannot reproduce all live records. It takes those that the change makes the compiler
-// visit, and reads the Secrets that these need.
+// compile returns the records that the change writes, with a nil value for each record that it deletes. Only the owner
+// of a namespace has its Secrets, so a replica cannot reproduce all live records. compile therefore considers only the
+// records that the change recompiles, and reads the Secrets that those records need.
 func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, error) {
 	if len(c.events) == 0 {
 		return nil, nil
 	}
-	for r := c.newReach(); ; {
-		t, err := c.try(ctx, r)
+	for r := c.newScope(); ; {
+		t, err := c.runTrial(ctx, r)
 		if err != nil {
 			return nil, err
 		}
@@ -39,41 +39,42 @@ func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, e
 		if err := c.readMissing(ctx, t); err != nil {
 			return nil, err
 		}
-		if !r.widen(t) { // A Secret has all of its readers compiled again.
-			return c.newer(t.Compiler, t.visited), ctx.Err()
+		if !r.widen(t) { // Loading a Secret recompiles every record that reads it, which may widen the scope.
+			return c.changedRecords(t.Compiler, t.visited), ctx.Err()
 		}
 	}
 }
 
-// trial is a compiler that has got the live objects within some reach, and then the change.
-type trial struct {
+// trialCompile is a compiler that has received the live objects within a compileScope, and then the change.
+type trialCompile struct {
 	*translate.Compiler
-	visited map[record.Key]bool // by each record that it has compiled: whether the change made it do so
-	given   map[event.Ref]bool  // the live objects that it has got, of the kinds that are read by name
+	visited  map[record.Key]bool // for each compiled record: whether the change caused its compilation
+	supplied map[event.Ref]bool  // the received live objects of kinds that are read on demand, such as Secrets
 }
 
-func (c *change) try(ctx context.Context, r *reach) (trial, error) {
-	events, referenced := r.events(), r.referenced()
-	if err := c.checkRoom(max(len(events), len(referenced))); err != nil {
-		return trial{}, err
+func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, error) {
+	events, referenced := r.events(), r.referencedRecords()
+	if err := c.checkMemory(max(len(events), len(referenced))); err != nil {
+		return trialCompile{}, err
 	}
 	objects, changed := &overlay{live: c.Objects}, false
-	t := trial{translate.New(c.config(ctx, objects)), map[record.Key]bool{}, map[event.Ref]bool{}}
+	t := trialCompile{translate.New(c.config(ctx, objects)), map[record.Key]bool{}, map[event.Ref]bool{}}
 	for _, e := range events {
 		if translate.ByName(e.Kind) && !e.Unknown {
-			t.given[e.Ref()] = true
+			t.supplied[e.Ref()] = true
 		}
 	}
 	t.Observe(func(k record.Key) { t.visited[k] = changed })
 	t.Apply(events)
 	t.UpdateReferenced(referenced)
 	if ctx.Err() != nil {
-		return trial{}, ctx.Err()
+		return trialCompile{}, ctx.Err()
 	}
 	changed = true
 	for _, e := range c.events {
 		objects.set(e)
-		if e.Object == nil { // a Secret that was never read makes no difference to the compiler
+		// The compiler ignores the deletion of a Secret that it never read, so mark the readers here.
+		if e.Object == nil {
 			for _, k := range t.Readers(e.Ref()) {
 				t.visited[k] = true
 			}
@@ -86,13 +87,13 @@ func (c *change) try(ctx context.Context, r *reach) (trial, error) {
 func (c *change) config(ctx context.Context, objects *overlay) translate.Config {
 	cfg := c.Compiler
 	cfg.Owns = func(string) bool { return true }
-	if !c.whole {
+	if !c.compileAll {
 		cfg.Lookup, cfg.Slices = objects.get, objects.slices
 	}
 	cfg.MayGoOn = func() bool { runtime.Gosched(); return ctx.Err() == nil }
-	// No key or credential gets into a record of a plan.
+	// Keep private keys and credentials out of a plan's records.
 	cfg.Seal = func(plain, additional []byte) ([]byte, error) {
-		if certificate, ok := problems.Parse(plain); ok {
+		if certificate, ok := problems.ParseCertificate(plain); ok {
 			c.certificates.Store(string(additional), certificate)
 		}
 		return []byte("planned"), nil
@@ -101,7 +102,7 @@ func (c *change) config(ctx context.Context, objects *overlay) translate.Config 
 	return cfg
 }
 
-// overlay gives a compiler the live objects, or those of the change once they are set.
+// overlay serves a compiler's lookups from the live objects, except for objects that the change has replaced.
 type overlay struct {
 	live     *translate.Objects
 	changed  translate.Objects
@@ -132,13 +133,13 @@ func (o *overlay) slices(namespace, service string) []event.Event {
 }
 
 // readMissing fetches and compiles the objects that visited records need but the replica has not cached.
-func (c *change) readMissing(ctx context.Context, t trial) error {
+func (c *change) readMissing(ctx context.Context, t trialCompile) error {
 	var unread []event.Ref
 	for total := 0; c.Read != nil && ctx.Err() == nil; {
 		added, _ := t.Requests()
 		var needed []event.Ref
 		unread = slices.DeleteFunc(append(unread, added...), func(ref event.Ref) bool {
-			if t.given[ref] || c.changed[ref.String()] {
+			if t.supplied[ref] || c.changed[ref.String()] {
 				return true
 			}
 			needs := slices.ContainsFunc(t.Readers(ref), func(k record.Key) bool { return t.visited[k] })
@@ -164,7 +165,7 @@ func (c *change) readMissing(ctx context.Context, t trial) error {
 	return nil
 }
 
-// read returns the events for some objects. It reads each from the API server only once in a plan.
+// read fetches objects, and returns them as events. It reads each object from the API server only once per plan.
 func (c *change) read(ctx context.Context, refs []event.Ref) ([]event.Event, error) {
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(parallelReads)
@@ -190,9 +191,10 @@ func (c *change) read(ctx context.Context, refs []event.Ref) ([]event.Event, err
 	return events, err
 }
 
-// newer returns the visited records that differ from the live ones. A backend or a certificate is never deleted, since
-// a route that was not compiled may refer to it.
-func (c *change) newer(compiler *translate.Compiler, visited map[record.Key]bool) map[record.Key]*record.Content {
+// changedRecords returns the recompiled records that differ from the live records. It never deletes a backend or a
+// certificate, since a route that was not compiled may refer to it.
+func (c *change) changedRecords(compiler *translate.Compiler,
+	visited map[record.Key]bool) map[record.Key]*record.Content {
 	out := map[record.Key]*record.Content{}
 	onDemand := []record.Kind{record.KindBackend, record.KindEndpoints, record.KindSecret, record.KindTrust}
 	for k, changed := range visited {

@@ -14,17 +14,18 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// findClosings applies Envoy's rule for updates of listeners: it drains the connections of each filter chain that
-// changes or disappears, and all of them if anything else in the listener changes. old are the live resources.
-func (c *comparison) findClosings(gateway record.Key, old []resource.Resource) error {
+// findClosedConnections lists the connections that the change would close. Envoy drains the connections of each filter
+// chain that changes or disappears, and all connections of a listener if anything else in the listener changes. old
+// holds the live resources.
+func (c *comparison) findClosedConnections(gateway record.Key, old []resource.Resource) error {
 	for _, r := range old {
 		if r.Type != resource.Listener || resource.IsDirectory(r.Name) {
 			continue
 		}
 		now, kept := c.after.Resource(fleetOf(gateway), r.Type, r.Name)
-		closing := plan.Closing{Gateway: c.name(gateway), Port: strings.TrimPrefix(r.Name, fleetOf(gateway)+"/")}
+		closing := plan.Closing{Gateway: c.gatewayName(gateway), Port: strings.TrimPrefix(r.Name, fleetOf(gateway)+"/")}
 		switch {
-		case kept && c.endsScopes(fleetOf(gateway), r.Name):
+		case kept && c.losesScopedListener(fleetOf(gateway), r.Name):
 			closing.Why = "its routes are no longer divided by host"
 			c.result.Connections.Add(closing)
 		case !kept:
@@ -39,8 +40,8 @@ func (c *comparison) findClosings(gateway record.Key, old []resource.Resource) e
 	return nil
 }
 
-// endsScopes reports whether proxies lose the scoped form of a listener that they run.
-func (c *comparison) endsScopes(fleet, listener string) bool {
+// losesScopedListener reports whether the change removes a listener with scoped routes that proxies currently run.
+func (c *comparison) losesScopedListener(fleet, listener string) bool {
 	_, had := c.before.Resource(fleet, resource.ScopedListener, listener)
 	_, has := c.after.Resource(fleet, resource.ScopedListener, listener)
 	return had && !has && c.before.KeepsScopes(fleet)
@@ -80,17 +81,18 @@ func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Re
 	return nil
 }
 
-// noteFleet notes that the pods of a Gateway may be replaced.
+// noteFleet adds a note if the change may replace the pods of a Gateway.
 func (c *comparison) noteFleet(gateway record.Key) {
 	old, now := c.before.infrastructure(gateway), c.after.infrastructure(gateway)
 	if old != nil && now != nil && !reflect.DeepEqual(old, now) {
-		c.note("the EnvoyFleet or the infrastructure of Gateway %s changes: if that replaces its pods, all their "+
-			"connections close", c.name(gateway))
+		c.addNote("the EnvoyFleet or the infrastructure of Gateway %s changes: if that replaces its pods, all their "+
+			"connections close", c.gatewayName(gateway))
 	}
 }
 
-// infrastructure returns what the pods of a Gateway are made from, nil = Fleetgate has no such Gateway.
-func (s side) infrastructure(gateway record.Key) *record.Infrastructure {
+// infrastructure returns the settings from which a Gateway's pods are built, or nil if Fleetgate does not serve the
+// Gateway.
+func (s snapshot) infrastructure(gateway record.Key) *record.Infrastructure {
 	served, _ := s.InEffect(fleetOf(gateway), gateway)
 	g, ok := served.Value.(*record.Gateway)
 	switch {

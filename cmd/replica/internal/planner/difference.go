@@ -15,9 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// differences reports whether a client or a backend can tell two answers apart, and names the settings that differ.
-// Which route answers makes no difference.
-func differences(a, b passage) (settings []string, differs bool) {
+// differences reports whether a client or a backend could tell two traces of a request apart, and names the settings
+// that differ. It ignores which route handles the request.
+func differences(a, b requestTrace) (settings []string, differs bool) {
 	if !slices.Equal(summaries(a.Outcomes, true), summaries(b.Outcomes, true)) {
 		return nil, true
 	}
@@ -25,7 +25,7 @@ func differences(a, b passage) (settings []string, differs bool) {
 		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a, b))
 		settings = append(settings, leafDifferences(a, b, settings)...)
 	}
-	if asksOtherwise(a.Answer, b.Answer) {
+	if externalAuthDiffers(a.Answer, b.Answer) {
 		settings = append(settings, "ExternalAuth")
 	}
 	if !slices.EqualFunc(a.Outcomes, b.Outcomes, func(x, y explain.Outcome) bool { return x.Body == y.Body }) {
@@ -35,7 +35,8 @@ func differences(a, b passage) (settings []string, differs bool) {
 		!slices.Equal(slices.Sorted(slices.Values(a.Requires)), slices.Sorted(slices.Values(b.Requires)))
 }
 
-// summaries describes outcomes without their reasons, sorted. targets adds what depends on the path of the request.
+// summaries describes outcomes without their reasons, sorted. If targets is set, it includes the host, path and
+// redirect location, which depend on the request.
 func summaries(outcomes []explain.Outcome, targets bool) (out []string) {
 	for _, o := range outcomes {
 		text := fmt.Sprintf("%s %.4g %d", o.Action, o.Percent, o.Status)
@@ -51,10 +52,11 @@ func summaries(outcomes []explain.Outcome, targets bool) (out []string) {
 	return out
 }
 
-// aspects are the parts of a rule that outcomes do not show. Each function returns an Envoy route with only that part.
-var aspects = []struct {
-	name string
-	of   func(*routev3.Route) proto.Message
+// ruleAspects lists the parts of a route rule that outcomes do not show. Each function extracts its part from an Envoy
+// route.
+var ruleAspects = []struct {
+	name    string
+	extract func(*routev3.Route) proto.Message
 }{
 	{"request headers", func(r *routev3.Route) proto.Message {
 		out := &routev3.Route{RequestHeadersToRemove: slices.Clone(r.RequestHeadersToRemove),
@@ -83,16 +85,16 @@ var aspects = []struct {
 }
 
 func ruleDifferences(a, b *routev3.Route) (out []string) {
-	for _, aspect := range aspects {
-		if a != nil && b != nil && !proto.Equal(aspect.of(a), aspect.of(b)) {
+	for _, aspect := range ruleAspects {
+		if a != nil && b != nil && !proto.Equal(aspect.extract(a), aspect.extract(b)) {
 			out = append(out, aspect.name)
 		}
 	}
 	return out
 }
 
-// policyDifferences names the fields of policies that have other values.
-func policyDifferences(a, b passage) []string {
+// policyDifferences names the policy fields whose values differ between two traces.
+func policyDifferences(a, b requestTrace) []string {
 	before, after := valuesOf(a.Answer, ""), valuesOf(b.Answer, "")
 	both := maps.Clone(before)
 	maps.Copy(both, after)
@@ -105,36 +107,36 @@ func policyDifferences(a, b passage) []string {
 	})
 }
 
-// leafDifferences names the changed leaves of policies, unless they are a part of a field that is named already. It
-// leaves out those that choose requests or clusters.
-func leafDifferences(a, b passage, named []string) []string {
-	paths := changed(a.traffic, b.traffic)
+// leafDifferences names the changed leaf fields of policies, except for leaves inside a field that is already named. It
+// omits the leaves that select requests or clusters.
+func leafDifferences(a, b requestTrace, named []string) []string {
+	paths := changedPaths(a.traffic, b.traffic)
 	for _, p := range a.guards {
 		if q := (policyChange{p, a, b}).successor(); q != nil && p.spec != nil && q.spec != nil && p.text != q.text {
-			paths = append(paths, slices.DeleteFunc(changed(p.leaves, q.leaves), func(path string) bool {
-				return !isPartOf(path, fieldLogin) && path != "global.until"
+			paths = append(paths, slices.DeleteFunc(changedPaths(p.leaves, q.leaves), func(path string) bool {
+				return !isWithinField(path, fieldAuthn) && path != "global.until"
 			})...)
 		}
 	}
 	return slices.DeleteFunc(distinct(paths), func(path string) bool {
-		return slices.ContainsFunc(named, func(field string) bool { return isPartOf(path, field) })
+		return slices.ContainsFunc(named, func(field string) bool { return isWithinField(path, field) })
 	})
 }
 
-// onlyReports reports whether a policy has the mode Report. Its other settings then have names of their own.
-func onlyReports(p explain.Policy) bool {
+// isReportOnly reports whether a policy is in Report mode. Its other settings then appear under different field names.
+func isReportOnly(p explain.Policy) bool {
 	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
 }
 
-// settingsInEffect returns the settings of a policy that act on the request of an answer.
+// settingsInEffect returns the settings of a policy that apply to the traced request.
 func settingsInEffect(p explain.Policy) []explain.Setting {
-	if p.ReplacedBy != "" || p.Kind == record.AccessPolicy && onlyReports(p) {
+	if p.ReplacedBy != "" || p.Kind == record.AccessPolicy && isReportOnly(p) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(p.Settings), func(s explain.Setting) bool { return s.OverriddenBy != "" })
 }
 
-// valuesOf returns the values in effect of each field of the policies of a kind, "" = any.
+// valuesOf returns the effective values of each field in the policies of a kind. An empty kind means all policies.
 func valuesOf(a explain.Answer, kind string) map[string][]string {
 	out := map[string][]string{}
 	for _, p := range a.Policies {
@@ -147,10 +149,10 @@ func valuesOf(a explain.Answer, kind string) map[string][]string {
 	return out
 }
 
-// answersOf is answerOf for two answers. If they read alike, it adds the values of the AccessPolicies' fields that
-// differ.
-func answersOf(before, after explain.Answer, r plan.Request, fields []string) (was, is plan.Answer) {
-	was, is = answerOf(before, r), answerOf(after, r)
+// displayAnswers calls displayAnswer for two answers. If their texts are equal, it appends the values of the
+// AccessPolicy fields that differ.
+func displayAnswers(before, after explain.Answer, r plan.Request, fields []string) (was, is plan.Answer) {
+	was, is = displayAnswer(before, r), displayAnswer(after, r)
 	if was.Text == is.Text {
 		was.Text += describeFields(before, fields)
 		is.Text += describeFields(after, fields)
@@ -169,9 +171,9 @@ func describeFields(a explain.Answer, fields []string) (text string) {
 	return text
 }
 
-// answerOf returns what may be shown of an answer. A fixed body may be that of any ConfigMap, and the query of a
-// logged request may hold credentials.
-func answerOf(a explain.Answer, r plan.Request) plan.Answer {
+// displayAnswer returns the parts of an answer that are safe to show. It removes fixed bodies, which may come from any
+// ConfigMap, and the query of a logged request, which may hold credentials.
+func displayAnswer(a explain.Answer, r plan.Request) plan.Answer {
 	a.Outcomes = slices.Clone(a.Outcomes)
 	for i := range a.Outcomes {
 		o := &a.Outcomes[i]
@@ -190,11 +192,11 @@ func withoutQuery(target string) string {
 	return target
 }
 
-// maxGroups limits the memory for the differences of a log.
+// maxGroups limits the number of groups of differences, and so the memory that replaying a log takes.
 const maxGroups = 100_000
 
-// addDifference counts requests in the group of those with the same routes and answers, and the same path if one
-// is given.
+// addDifference adds count requests to a group of differences. A group holds the requests with the same routes and
+// answers, and with the same path if path is not empty.
 func (c *comparison) addDifference(r plan.Request, path string, count int, before, after plan.Answer,
 	settings []string) {
 	c.result.Counts.Different += count

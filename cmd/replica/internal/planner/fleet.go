@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// This file finds the losses that concern a whole Gateway, and so have no request as an example.
+// This file finds the losses of protection that affect a whole Gateway, and so have no example request.
 
 func (c *comparison) addLosses(object string, lost []string) {
 	for _, text := range lost {
@@ -28,32 +28,34 @@ func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 		switch was := before.Value.(type) {
 		case *record.Gateway:
 			if now, stays := after.Value.(*record.Gateway); stays {
-				c.addLosses("Gateway "+c.name(k), slices.Concat(lostParameters(c.before.specOf(k), c.after.specOf(k)),
+				c.addLosses("Gateway "+c.gatewayName(k), slices.Concat(lostParameters(c.before.specOf(k), c.after.specOf(k)),
 					lostFilters(was.Listeners, now.Listeners), lostAuthorities(was, now)))
 			}
 		case *record.ListenerSet:
 			if now, stays := after.Value.(*record.ListenerSet); stays {
-				c.addLosses("ListenerSet "+c.name(k), lostFilters(was.Listeners, now.Listeners))
+				c.addLosses("ListenerSet "+c.gatewayName(k), lostFilters(was.Listeners, now.Listeners))
 			}
 		}
 	}
 }
 
-// lostParameters compares the merged EnvoyFleets of a Gateway. Invalid ones leave its fleet as it is.
+// lostParameters describes the protection lost between two versions of a Gateway's merged EnvoyFleets. Invalid
+// parameters lose nothing, because they leave the fleet unchanged.
 func lostParameters(was, now *spec) (out []string) {
 	if was == nil || now == nil {
 		return nil
 	}
-	for _, text := range envoyFleetTable.lost("", was.leaves, now.leaves) {
+	for _, text := range envoyFleetTable.describeLosses("", was.leaves, now.leaves) {
 		out = append(out, fleetv1.Kind+": "+text)
 	}
 	return out
 }
 
-// findWiderRights compares what the changed EnvoyFleets allow Gateways to request, which no record has.
-func (c *comparison) findWiderRights() {
-	read := func(f *fleetv1.EnvoyFleet) leaves {
-		text, _ := json.Marshal(f.Spec) // it was read from JSON
+// findWiderAllowances lists the changed EnvoyFleets that allow Gateways to request more than before. It compares the
+// objects, because no record holds spec.allowed.
+func (c *comparison) findWiderAllowances() {
+	read := func(f *fleetv1.EnvoyFleet) leafValues {
+		text, _ := json.Marshal(f.Spec) // The spec was decoded from JSON, so it encodes.
 		return envoyFleetTable.read(text)
 	}
 	for _, e := range c.events {
@@ -61,14 +63,14 @@ func (c *comparison) findWiderRights() {
 		if !isFleet {
 			continue
 		}
-		if was, exists := c.live(e.Ref()).(*fleetv1.EnvoyFleet); exists {
-			c.addLosses(e.Ref().String(), envoyFleetTable.lost("allowed.", read(was), read(now)))
+		if was, exists := c.liveObject(e.Ref()).(*fleetv1.EnvoyFleet); exists {
+			c.addLosses(e.Ref().String(), envoyFleetTable.describeLosses("allowed.", read(was), read(now)))
 		}
 	}
 }
 
-// lostFilters describes the listeners that no longer run one of their filters as it is. One whose filters have problems
-// answers 500.
+// lostFilters describes the listeners on which a filter is removed or changed. It skips a listener with invalid
+// filters, because that listener answers 500.
 func lostFilters(was, now []record.Listener) (out []string) {
 	for _, old := range was {
 		at := slices.IndexFunc(now, func(l record.Listener) bool {
@@ -88,11 +90,11 @@ func lostFilters(was, now []record.Listener) (out []string) {
 	return out
 }
 
-// lostAuthorities describes the ports that accept the client certificates of a further authority. A port that no longer
-// asks for a certificate is a loss of its requests.
+// lostAuthorities describes the ports that accept client certificates from an additional CA. If a port stops asking for
+// certificates, the loss is reported for its requests instead.
 func lostAuthorities(was, now *record.Gateway) (out []string) {
 	for _, l := range now.Listeners {
-		before, after := clientsAt(was.Frontend, l.Port), clientsAt(now.Frontend, l.Port)
+		before, after := clientValidationAt(was.Frontend, l.Port), clientValidationAt(now.Frontend, l.Port)
 		if before == nil || after == nil || l.Protocol != "HTTPS" && l.Protocol != "TLS" {
 			continue
 		}
@@ -103,7 +105,7 @@ func lostAuthorities(was, now *record.Gateway) (out []string) {
 	return distinct(out)
 }
 
-func clientsAt(f *record.Frontend, port int32) *record.ClientValidation {
+func clientValidationAt(f *record.Frontend, port int32) *record.ClientValidation {
 	if f == nil {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// gateways returns the Gateways before and after the change.
+// gateways returns the Gateways that exist before or after the change.
 func (c *comparison) gateways() []record.Key {
 	all := slices.Concat(c.before.Gateways(), c.after.Gateways())
 	slices.SortFunc(all, record.Key.Compare)
@@ -31,33 +31,33 @@ type port struct {
 	number  int
 }
 
-// place is a domain on a port.
-type place struct {
+// virtualHost is a domain on one port of a Gateway.
+type virtualHost struct {
 	port
 	domain string
 }
 
-// compare orders places by domain, with HTTPS before HTTP.
-func (p place) compare(q place) int {
+// compare orders virtual hosts by domain, with HTTPS before HTTP.
+func (p virtualHost) compare(q virtualHost) int {
 	return cmp.Or(cmp.Compare(p.domain, q.domain), cmp.Compare(q.scheme, p.scheme), cmp.Compare(p.number, q.number),
 		p.gateway.Compare(q.gateway))
 }
 
-// sites returns the matches that a Gateway has in each place.
-func (s side) sites(gateway record.Key) (map[place][]explain.Match, error) {
+// matchesByHost returns a Gateway's route matches, by virtual host.
+func (s snapshot) matchesByHost(gateway record.Key) (map[virtualHost][]explain.Match, error) {
 	all, err := s.tracer.Sites(gateway)
-	out := map[place][]explain.Match{}
+	out := map[virtualHost][]explain.Match{}
 	for _, site := range all {
-		at := place{port{gateway, site.Scheme, site.Port}, site.Domain}
+		at := virtualHost{port{gateway, site.Scheme, site.Port}, site.Domain}
 		out[at] = append(out[at], site.Matches...)
 	}
 	return out, err
 }
 
-// respecifiedGateways returns the Gateways that an edit of a policy or of an EnvoyFleet may concern. Their resources
-// may stay the same, as they do for another Secret with passwords. An edit of a policy also writes the records of its
-// targets.
-func (c *comparison) respecifiedGateways(newer map[record.Key]*record.Content) map[record.Key]bool {
+// gatewaysWithSpecEdits returns the Gateways that an edit of a policy or an EnvoyFleet may affect. Their xDS resources
+// may stay the same, for example if a policy names another password Secret. The Gateways are found through newer, since
+// editing a policy also rewrites the records of its targets.
+func (c *comparison) gatewaysWithSpecEdits(newer map[record.Key]*record.Content) map[record.Key]bool {
 	out, edits := map[record.Key]bool{}, false
 	for k := range newer {
 		was, now := c.before.specOf(k), c.after.specOf(k)
@@ -86,52 +86,53 @@ func (c *comparison) respecifiedGateways(newer map[record.Key]*record.Content) m
 	return out
 }
 
-// compareGateway finds what the change does to one Gateway. list says whether the samples that differ are listed.
+// compareGateway finds the effects of the change on one Gateway. If list is set, it also lists the sample requests
+// whose answers differ.
 func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, list bool) error {
 	c.noteFleet(gateway)
 	old, now := c.before.Resources(fleetOf(gateway)), c.after.Resources(fleetOf(gateway))
 	same := func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version }
-	if !c.respecified[gateway] && slices.EqualFunc(old, now, same) {
+	if !c.editedGateways[gateway] && slices.EqualFunc(old, now, same) {
 		return nil
 	}
-	if err := c.findClosings(gateway, old); err != nil {
+	if err := c.findClosedConnections(gateway, old); err != nil {
 		return err
 	}
-	before, err := c.before.sites(gateway)
+	before, err := c.before.matchesByHost(gateway)
 	if err != nil {
 		return err
 	}
-	after, err := c.after.sites(gateway)
+	after, err := c.after.matchesByHost(gateway)
 	if err != nil {
 		return err
 	}
-	both, streams := maps.Clone(before), slices.ContainsFunc(slices.Collect(maps.Keys(c.rewritten)), isStream)
+	both, streams := maps.Clone(before), slices.ContainsFunc(slices.Collect(maps.Keys(c.affectedRoutes)), isL4Route)
 	maps.Copy(both, after)
-	for _, at := range slices.SortedFunc(maps.Keys(both), place.compare) {
+	for _, at := range slices.SortedFunc(maps.Keys(both), virtualHost.compare) {
 		was, is := matchesAt(before, at), matchesAt(after, at)
-		if (at.isHTTP() || !streams) && c.untouched(was, is) {
+		if (at.isHTTP() || !streams) && c.isUnaffected(was, is) {
 			continue
 		}
-		if err := c.comparePlace(ctx, at, was, is, list); err != nil {
+		if err := c.compareHost(ctx, at, was, is, list); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func isStream(route record.Object) bool {
+func isL4Route(route record.Object) bool {
 	return route.Kind != "HTTPRoute" && route.Kind != "GRPCRoute"
 }
 
-// untouched reports whether a place is certain to answer as before, so that it needs no samples.
-func (c *comparison) untouched(before, after []explain.Match) bool {
-	return c.rewritten != nil && slices.EqualFunc(before, after, func(a, b explain.Match) bool {
-		return !c.rewritten[a.Object] && proto.Equal(a.Route, b.Route)
+// isUnaffected reports whether a virtual host is certain to answer as before, so that it needs no sample requests.
+func (c *comparison) isUnaffected(before, after []explain.Match) bool {
+	return c.affectedRoutes != nil && slices.EqualFunc(before, after, func(a, b explain.Match) bool {
+		return !c.affectedRoutes[a.Object] && proto.Equal(a.Route, b.Route)
 	})
 }
 
-// matchesAt returns the matches of the most specific domain that covers a place.
-func matchesAt(sites map[place][]explain.Match, at place) []explain.Match {
+// matchesAt returns the matches of the most specific domain that covers a virtual host.
+func matchesAt(sites map[virtualHost][]explain.Match, at virtualHost) []explain.Match {
 	for rest := at.domain; ; {
 		if matches, ok := sites[at]; ok || at.domain == "*" {
 			return matches

@@ -23,7 +23,7 @@ func (c *change) addRollouts(newer map[record.Key]*record.Content) error {
 	return nil
 }
 
-// noteGlobals says where each global policy among the written records would apply, or why it would not.
+// noteGlobals reports where each changed global policy would apply, or why it would not be enforced.
 func (c *comparison) noteGlobals(newer map[record.Key]*record.Content) {
 	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
 		s, _ := c.after.PolicyStatus(k)
@@ -31,12 +31,12 @@ func (c *comparison) noteGlobals(newer map[record.Key]*record.Content) {
 			continue
 		}
 		ref := event.Ref{Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name}
-		switch reason, message := globals.Foretell(c.Home, c.Order, c.after.State, k, time.Now()); {
+		switch reason, message := globals.PredictStatus(c.Home, c.RolloutOrder, c.after.State, k, time.Now()); {
 		case reason != "":
-			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.places[ref], Reason: reason,
+			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.positions[ref], Reason: reason,
 				Message: message})
 		case message != "":
-			c.note("%s %s", ref, message)
+			c.addNote("%s %s", ref, message)
 		}
 	}
 }

@@ -18,22 +18,23 @@ import (
 
 // The limits of a request.
 const (
-	maxDuration = 10 * time.Minute
-	maxSilence  = 30 * time.Second // of a client that has not sent all of its body
-	maxEntry    = 1 << 20          // bytes
+	maxDuration   = 10 * time.Minute
+	idleTimeout   = 30 * time.Second // the longest pause that a client may make while it sends the body
+	maxEntryBytes = 1 << 20          // the size of one access log entry
 )
 
 // Handler answers POST /v1/plan with a plan.Result.
 type Handler struct {
-	// Live returns the present state of a cluster, or an error of Errorf.
+	// Live returns the current state of a cluster. Its errors come from Errorf.
 	Live func(ctx context.Context, cluster string) (Live, error)
-	// Elsewhere returns the replica that makes the plans for a cluster, or nil for this one. It may be nil.
-	Elsewhere func(cluster string) Remote
+	// FindRemote returns the replica that computes the plans for a cluster, or nil if this replica does. The field may
+	// be nil.
+	FindRemote func(cluster string) Remote
 
-	turn sync.Mutex // turn lets this replica make one plan at a time, because each can take much memory.
+	planMu sync.Mutex // planMu lets this replica compute one plan at a time, because a plan can take much memory.
 }
 
-// A Remote passes the body of a request to Handler.Plan of another replica.
+// A Remote forwards the body of a request to Handler.Plan on another replica.
 type Remote func(ctx context.Context, body io.Reader) (json.RawMessage, error)
 
 // ServeHTTP implements http.Handler.
@@ -41,8 +42,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	ctx, cancel := context.WithTimeout(req.Context(), maxDuration)
 	defer cancel()
 	control := http.NewResponseController(w)
-	result, err := h.answer(ctx, &body{from: req.Body, control: control})
-	_ = control.SetWriteDeadline(time.Now().Add(maxSilence))
+	result, err := h.dispatch(ctx, &requestBody{from: req.Body, control: control})
+	_ = control.SetWriteDeadline(time.Now().Add(idleTimeout))
 	var refusal statusError
 	switch {
 	case err == nil:
@@ -58,15 +59,15 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// answer has a plan made by a replica that reads its cluster.
-func (h *Handler) answer(ctx context.Context, b *body) (any, error) {
+// dispatch computes a plan on a replica that reads the plan's cluster, which may be this replica.
+func (h *Handler) dispatch(ctx context.Context, b *requestBody) (any, error) {
 	p, err := b.proposal()
 	if err != nil {
 		return nil, err
 	}
 	var remote Remote
-	if h.Elsewhere != nil {
-		remote = h.Elsewhere(p.Cluster)
+	if h.FindRemote != nil {
+		remote = h.FindRemote(p.Cluster)
 	}
 	if remote == nil {
 		return h.plan(ctx, p, b)
@@ -78,9 +79,9 @@ func (h *Handler) answer(ctx context.Context, b *body) (any, error) {
 	return remote(ctx, io.MultiReader(bytes.NewReader(first), b.decoder.Buffered(), b))
 }
 
-// Plan answers the body of a request that another replica has got.
+// Plan computes the plan for a request body that another replica has forwarded.
 func (h *Handler) Plan(ctx context.Context, from io.Reader) (json.RawMessage, error) {
-	b := &body{from: from}
+	b := &requestBody{from: from}
 	p, err := b.proposal()
 	if err != nil {
 		return nil, err
@@ -92,9 +93,9 @@ func (h *Handler) Plan(ctx context.Context, from io.Reader) (json.RawMessage, er
 	return json.Marshal(result)
 }
 
-func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *body) (*plan.Result, error) {
-	h.turn.Lock()
-	defer h.turn.Unlock()
+func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *requestBody) (*plan.Result, error) {
+	h.planMu.Lock()
+	defer h.planMu.Unlock()
 	live, err := h.Live(ctx, p.Cluster)
 	if err != nil {
 		return nil, err
@@ -109,12 +110,13 @@ func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *body) (*plan.Res
 	return &c.result, err
 }
 
-// replay compares the requests in the rest of a body. The largest groups of differences come first.
-func (c *comparison) replay(ctx context.Context, gateway string, b *body) error {
+// replay compares the answers to the logged requests in the rest of the body. It sorts the largest groups of
+// differences first.
+func (c *comparison) replay(ctx context.Context, gateway string, b *requestBody) error {
 	r, err := newReplay(c, gateway)
 	for n := 0; err == nil; n++ {
 		var e accesslog.Entry
-		if more, err := b.next(&e, maxEntry); !more {
+		if more, err := b.next(&e, maxEntryBytes); !more {
 			slices.SortStableFunc(c.result.Requests.Items, func(a, b plan.Difference) int { return b.Count - a.Count })
 			return err
 		}
@@ -126,20 +128,21 @@ func (c *comparison) replay(ctx context.Context, gateway string, b *body) error 
 	return err
 }
 
-// body reads the JSON values of a request.
-type body struct {
+// requestBody decodes the sequence of JSON values in a request's body.
+type requestBody struct {
 	from    io.Reader
-	control *http.ResponseController // control is nil if another replica has the request.
+	control *http.ResponseController // control is nil if another replica forwarded the request.
 	limited io.LimitedReader
 	decoder *json.Decoder
 }
 
-// Read implements io.Reader. The deadline applies only while it waits: a plan may take longer between two calls.
-func (b *body) Read(p []byte) (int, error) {
+// Read implements io.Reader. The read deadline applies only during the call, because planning may take longer than
+// idleTimeout between two calls.
+func (b *requestBody) Read(p []byte) (int, error) {
 	if b.control == nil {
 		return b.from.Read(p)
 	}
-	_ = b.control.SetReadDeadline(time.Now().Add(maxSilence))
+	_ = b.control.SetReadDeadline(time.Now().Add(idleTimeout))
 	n, err := b.from.Read(p)
 	if err == nil || errors.Is(err, io.EOF) {
 		_ = b.control.SetReadDeadline(time.Time{})
@@ -147,8 +150,8 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// proposal decodes the first value.
-func (b *body) proposal() (p plan.Proposal, err error) {
+// proposal decodes the first value of the body, which is the proposal.
+func (b *requestBody) proposal() (p plan.Proposal, err error) {
 	if more, err := b.next(&p, plan.MaxBytes+plan.MaxBytes/4); !more {
 		return p, cmp.Or(err, Errorf(http.StatusBadRequest, "the request has no body"))
 	}
@@ -156,7 +159,7 @@ func (b *body) proposal() (p plan.Proposal, err error) {
 }
 
 // next decodes a value of at most about limit bytes, and reports whether there was one.
-func (b *body) next(into any, limit int64) (bool, error) {
+func (b *requestBody) next(into any, limit int64) (bool, error) {
 	b.limited = (io.LimitedReader{R: b, N: limit})
 	if b.decoder == nil {
 		b.decoder = json.NewDecoder(&b.limited)

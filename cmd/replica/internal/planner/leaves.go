@@ -11,57 +11,59 @@ import (
 	"time"
 )
 
-// leaves are the values of a spec by their paths, such as "authentication.jwt.issuer". A list is one value.
-type leaves map[string]any
+// leafValues maps the path of each leaf field in a spec, such as "authentication.jwt.issuer", to its value. A list
+// counts as one value.
+type leafValues map[string]any
 
-// A rule reports whether the new value of a leaf protects at least as much as the old one. nil = the leaf is absent.
-type rule func(was, now any) bool
+// A leafRule reports whether the new value of a leaf protects at least as much as the old value. A nil value means that
+// the leaf is absent.
+type leafRule func(was, now any) bool
 
-// A table has the rule for each leaf of a kind. In its paths, "[]" marks a list of objects. Such a list is compared as
-// a whole, so all its leaves have one row. A leaf without a row has the rule fixed.
-type table struct {
-	rows  []row
-	rules map[string]rule // by the paths of leaves
-	inner map[string]bool // the paths of the objects that contain leaves
+// A ruleTable holds the leafRule for each leaf field of one kind. In its paths, "[]" marks a list of objects. A list is
+// compared as a whole, so all its leaves must be in the same row. A leaf without a row has the rule mustNotChange.
+type ruleTable struct {
+	rows        []ruleRow
+	rules       map[string]leafRule // by leaf path
+	parentPaths map[string]bool     // the paths of the objects that contain leaves
 }
 
-type row struct {
-	keeps rule
+type ruleRow struct {
+	rule  leafRule
 	paths []string
 }
 
-// rowOf returns a row for some paths, which are separated by spaces.
-func rowOf(keeps rule, paths string) row { return row{keeps, strings.Fields(paths)} }
+// rowOf returns a row that applies one rule to a space-separated list of paths.
+func rowOf(keeps leafRule, paths string) ruleRow { return ruleRow{keeps, strings.Fields(paths)} }
 
-func newTable(rows ...row) *table {
-	t := &table{rows, map[string]rule{}, map[string]bool{}}
+func newTable(rows ...ruleRow) *ruleTable {
+	t := &ruleTable{rows, map[string]leafRule{}, map[string]bool{}}
 	for _, r := range rows {
 		for _, path := range r.paths {
 			path, _, _ = strings.Cut(path, "[]")
-			t.rules[path] = r.keeps
+			t.rules[path] = r.rule
 			for i, c := range path {
-				t.inner[path[:i]] = t.inner[path[:i]] || c == '.'
+				t.parentPaths[path[:i]] = t.parentPaths[path[:i]] || c == '.'
 			}
 		}
 	}
 	return t
 }
 
-// read returns the leaves of a spec in JSON. Empty text has none.
-func (t *table) read(text []byte) leaves {
+// read returns the leaves of a JSON-encoded spec. Empty text has no leaves.
+func (t *ruleTable) read(text []byte) leafValues {
 	var spec map[string]any
-	_ = json.Unmarshal(text, &spec) // the compiler has written it
-	out := leaves{}
+	_ = json.Unmarshal(text, &spec) // The compiler wrote the text, so it is valid JSON.
+	out := leafValues{}
 	t.collect(out, "", spec)
 	return out
 }
 
-// collect adds the leaves of an object. An object that has both a row and leaves is a leaf too, which says that it
-// exists.
-func (t *table) collect(into leaves, prefix string, object map[string]any) {
+// collect adds the leaves of a JSON object. A nested object that has a row of its own also becomes a leaf, with the
+// value true, to record that it exists.
+func (t *ruleTable) collect(into leafValues, prefix string, object map[string]any) {
 	for name, value := range object {
 		path := prefix + name
-		if fields, isObject := value.(map[string]any); isObject && t.inner[path] {
+		if fields, isObject := value.(map[string]any); isObject && t.parentPaths[path] {
 			t.collect(into, path+".", fields)
 			if t.rules[path] != nil {
 				into[path] = true
@@ -72,21 +74,21 @@ func (t *table) collect(into leaves, prefix string, object map[string]any) {
 	}
 }
 
-// changed returns the paths of the leaves that differ, sorted.
-func changed(was, now leaves) []string {
-	both := leaves{}
+// changedPaths returns the paths of the leaves that differ, sorted.
+func changedPaths(was, now leafValues) []string {
+	both := leafValues{}
 	maps.Copy(both, was)
 	maps.Copy(both, now)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(path string) bool {
-		a, isDescribedA := was[path].(described)
-		b, isDescribedB := now[path].(described)
-		return isDescribedA && isDescribedB && a.same(b) || reflect.DeepEqual(was[path], now[path])
+		a, isDescribedA := was[path].(opaqueLeaf)
+		b, isDescribedB := now[path].(opaqueLeaf)
+		return isDescribedA && isDescribedB && a.equal(b) || reflect.DeepEqual(was[path], now[path])
 	})
 }
 
-// lost describes the changes that are a loss, among the leaves whose paths begin with a prefix.
-func (t *table) lost(prefix string, was, now leaves) (out []string) {
-	for _, path := range changed(was, now) {
+// describeLosses describes the changes that weaken protection, among the leaves whose paths begin with prefix.
+func (t *ruleTable) describeLosses(prefix string, was, now leafValues) (out []string) {
+	for _, path := range changedPaths(was, now) {
 		if keeps := t.rules[path]; strings.HasPrefix(path, prefix) && (keeps == nil || !keeps(was[path], now[path])) {
 			out = append(out, fmt.Sprintf("%s (%s) becomes %s", path, textOfLeaf(was[path]), textOfLeaf(now[path])))
 		}
@@ -100,37 +102,37 @@ func textOfLeaf(value any) string {
 		return "unset"
 	case string:
 		return value
-	case described:
+	case opaqueLeaf:
 		return value.text
 	}
-	text, _ := json.Marshal(value) // it was read from JSON
+	text, _ := json.Marshal(value) // The value was decoded from JSON, so it encodes.
 	return string(text)
 }
 
-// fixed is the rule of a leaf whose every change is a loss.
-func fixed(_, _ any) bool { return false }
+// mustNotChange is the rule for a leaf whose every change is a loss of protection.
+func mustNotChange(_, _ any) bool { return false }
 
-// harmless is the rule of a leaf that protects nothing.
-func harmless(_, _ any) bool { return true }
+// mayChange is the rule for a leaf that protects nothing.
+func mayChange(_, _ any) bool { return true }
 
-// elsewhere is the rule of a leaf that other code judges, by its meaning or by what the change does to requests.
-func elsewhere(_, _ any) bool { return true }
+// checkedElsewhere is the rule for a leaf that other code checks, either by its meaning or by its effect on requests.
+func checkedElsewhere(_, _ any) bool { return true }
 
-// fewer is the rule of a leaf that may lose values or go, but not gain any.
-func fewer(was, now any) bool {
+// mayShrink is the rule for a leaf that may lose values or be removed, but must not gain values.
+func mayShrink(was, now any) bool {
 	return !slices.ContainsFunc(itemsOf(now), func(item any) bool {
 		return !slices.ContainsFunc(itemsOf(was), func(old any) bool { return reflect.DeepEqual(old, item) })
 	})
 }
 
-// more is the rule of a leaf that may gain values or appear, but not lose any.
-func more(was, now any) bool { return fewer(now, was) }
+// mayGrow is the rule for a leaf that may gain values or be added, but must not lose values.
+func mayGrow(was, now any) bool { return mayShrink(now, was) }
 
-// narrower is like fewer, for a list whose absence admits all values.
-func narrower(was, now any) bool { return len(itemsOf(was)) == 0 || shorter(was, now) }
+// mayNarrow is like mayShrink, for a list that admits all values when it is absent.
+func mayNarrow(was, now any) bool { return len(itemsOf(was)) == 0 || mayShrinkNotEmpty(was, now) }
 
-// shorter is like fewer, for a list whose absence stands for some default.
-func shorter(was, now any) bool { return len(itemsOf(now)) > 0 && fewer(was, now) }
+// mayShrinkNotEmpty is like mayShrink, for a list that has default values when it is absent.
+func mayShrinkNotEmpty(was, now any) bool { return len(itemsOf(now)) > 0 && mayShrink(was, now) }
 
 func itemsOf(value any) []any {
 	if items, isList := value.([]any); isList || value == nil {
@@ -139,14 +141,15 @@ func itemsOf(value any) []any {
 	return []any{value}
 }
 
-// upward returns the rule of a leaf whose values protect more in the given order. absent is its default.
-func upward(absent string, order ...string) rule {
+// mayIncrease returns the rule for an enum leaf. order lists its values from least to most protective, and absent is
+// its default.
+func mayIncrease(absent string, order ...string) leafRule {
 	rank := func(value any) int { return slices.Index(order, fmt.Sprint(cmp.Or(value, any(absent)))) }
 	return func(was, now any) bool { return rank(was) >= 0 && rank(now) >= rank(was) }
 }
 
-// briefer returns the rule of a duration that may shrink. absent is its default.
-func briefer(absent string) rule {
+// mayShorten returns the rule for a duration that may get shorter. absent is the duration's default.
+func mayShorten(absent string) leafRule {
 	return func(was, now any) bool {
 		before, errBefore := time.ParseDuration(fmt.Sprint(cmp.Or(was, any(absent))))
 		after, errAfter := time.ParseDuration(fmt.Sprint(cmp.Or(now, any(absent))))
@@ -154,5 +157,8 @@ func briefer(absent string) rule {
 	}
 }
 
-// later is the rule of the time at which a protection ends. The JSON of such a time is in UTC, so it sorts as text.
-func later(was, now any) bool { return now == nil || was != nil && fmt.Sprint(now) > fmt.Sprint(was) }
+// mayEndLater is the rule for the time at which a protection ends. The JSON form of the time is in UTC, so it sorts as
+// text.
+func mayEndLater(was, now any) bool {
+	return now == nil || was != nil && fmt.Sprint(now) > fmt.Sprint(was)
+}

@@ -15,10 +15,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// maxHosts is the number of hosts of one backend from which a line without a host says too little.
+// maxHosts limits the hosts tried for a log line without a host. If the line's backend has this many hosts, the line is
+// undecided.
 const maxHosts = 32
 
-// upstreamsOf returns the names that ingress-nginx has for a backend: with the number of its port, or with its name.
+// upstreamsOf returns the upstream names that ingress-nginx uses for a backend: one with the port number, and one with
+// the port name.
 func (r *replay) upstreamsOf(b explain.Backend) []string {
 	b.Endpoints = 0
 	if names, ok := r.upstreams[b]; ok {
@@ -26,7 +28,7 @@ func (r *replay) upstreamsOf(b explain.Backend) []string {
 	}
 	prefix, ref := b.Namespace+"-"+b.Name+"-", event.Ref{Kind: "Service", Namespace: b.Namespace, Name: b.Name}
 	names := []string{prefix + strconv.Itoa(b.Port)}
-	if s, ok := cmp.Or(r.applied[ref], r.live(ref)).(*corev1.Service); ok {
+	if s, ok := cmp.Or(r.applied[ref], r.liveObject(ref)).(*corev1.Service); ok {
 		for _, p := range s.Spec.Ports {
 			if int(p.Port) == b.Port && p.Name != "" {
 				names = append(names, prefix+p.Name)
@@ -37,13 +39,13 @@ func (r *replay) upstreamsOf(b explain.Backend) []string {
 	return names
 }
 
-// addHosts records the host of a place for the backends that its matches lead to.
-func (r *replay) addHosts(at place, matches []explain.Match) {
+// addHosts records the hostname of a virtual host for each backend to which its matches forward.
+func (r *replay) addHosts(at virtualHost, matches []explain.Match) {
 	for _, m := range matches {
 		for _, b := range m.Backends() {
 			for _, name := range r.upstreamsOf(b) {
-				if known := r.hosts[name]; len(known) < maxHosts && !slices.Contains(known, hostOf(at.domain)) {
-					r.hosts[name] = append(known, hostOf(at.domain))
+				if known := r.hosts[name]; len(known) < maxHosts && !slices.Contains(known, sampleHost(at.domain)) {
+					r.hosts[name] = append(known, sampleHost(at.domain))
 					slices.Sort(r.hosts[name])
 				}
 			}
@@ -51,7 +53,8 @@ func (r *replay) addHosts(at place, matches []explain.Match) {
 	}
 }
 
-// verdict says whether Fleetgate would do what ingress-nginx did. On several ports, the highest counts.
+// verdict says whether Fleetgate would do what ingress-nginx did. If a request is tried on several ports, the highest
+// verdict wins.
 type verdict int
 
 const (
@@ -60,15 +63,15 @@ const (
 	agrees
 )
 
-// judged is a verdict with the request and the answer that show it.
-type judged struct {
+// verdictExample is a verdict together with the request and the answer that demonstrate it.
+type verdictExample struct {
 	verdict
 	request plan.Request
 	answer  explain.Answer
 }
 
-// addNginx compares the answer after the change with the one that ingress-nginx gave. A line without a host is tried
-// with each host that leads to its backend, and counts only if they all have the same verdict.
+// addNginx compares the answer after the change with the answer that ingress-nginx gave. A log line without a host is
+// tried with each host that leads to its backend, and counts only if all hosts give the same verdict.
 func (r *replay) addNginx(e accesslog.Entry) error {
 	counts, hosts := &r.result.Counts, []string{e.Host}
 	if e.Host == "" && len(r.hosts[e.Nginx.Upstream]) > 0 {
@@ -79,9 +82,9 @@ func (r *replay) addNginx(e accesslog.Entry) error {
 		counts.Undecided += e.Count
 		return nil
 	}
-	var first judged
+	var first verdictExample
 	for i, host := range hosts {
-		j, err := r.judge(e, host)
+		j, err := r.bestVerdict(e, host)
 		if err != nil {
 			return err
 		}
@@ -103,14 +106,14 @@ func (r *replay) addNginx(e accesslog.Entry) error {
 	return nil
 }
 
-func (r *replay) addNginxDifference(e accesslog.Entry, j judged) {
+func (r *replay) addNginxDifference(e accesslog.Entry, j verdictExample) {
 	before, upstream := fmt.Sprint("ingress-nginx answered ", e.Nginx.Status), cmp.Or(e.Nginx.Canary, e.Nginx.Upstream)
 	if e.Nginx.Forwarded {
 		before = "ingress-nginx forwarded to " + upstream
 	} else if upstream != "" && !e.Nginx.StatusOnly {
 		before += " in front of " + upstream
 	}
-	after := answerOf(j.answer, j.request)
+	after := displayAnswer(j.answer, j.request)
 	switch {
 	case len(after.Outcomes) > 0:
 	case e.Host == "":
@@ -121,7 +124,7 @@ func (r *replay) addNginxDifference(e accesslog.Entry, j judged) {
 	r.addDifference(j.request, "", e.Count, plan.Answer{Text: before}, after, nil)
 }
 
-// whyUnserved returns why no port takes a request.
+// whyUnserved returns why no port accepts a request.
 func (r *replay) whyUnserved(e accesslog.Entry) string {
 	scheme := e.Scheme
 	e.Scheme = ""
@@ -134,8 +137,8 @@ func (r *replay) whyUnserved(e accesslog.Entry) string {
 	return "no Gateway has the host on HTTP: add a listener for it"
 }
 
-// judge returns the best verdict of the ports that have a host, "" = unknown.
-func (r *replay) judge(e accesslog.Entry, host string) (best judged, err error) {
+// bestVerdict returns the best verdict among the ports that serve host. An empty host means that the host is unknown.
+func (r *replay) bestVerdict(e accesslog.Entry, host string) (best verdictExample, err error) {
 	best.request = plan.Request{Method: e.Method, URL: host + withoutQuery(e.Target), Line: e.Line}
 	if host == "" {
 		return best, nil
@@ -157,16 +160,16 @@ func (r *replay) judge(e accesslog.Entry, host string) (best judged, err error) 
 			v = max(v, r.verdictOn(e.Nginx, answer, o))
 		}
 		if v == agrees {
-			return judged{verdict: v}, nil
+			return verdictExample{verdict: v}, nil
 		}
 		if i == 0 || v > best.verdict {
-			best = judged{v, r.logged(e, a), answer}
+			best = verdictExample{v, r.displayRequest(e, a), answer}
 		}
 	}
 	return best, nil
 }
 
-// verdictOn compares what ingress-nginx did with one outcome of an answer.
+// verdictOn compares the behavior of ingress-nginx with one outcome of Fleetgate's answer.
 func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcome) verdict {
 	leadsTo := func(upstream string) bool {
 		return o.Backend != nil && slices.Contains(r.upstreamsOf(*o.Backend), upstream)
@@ -184,7 +187,7 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 		return undecided
 	case n.Forwarded:
 		same = o.Action == explain.Forward && leadsTo(cmp.Or(n.Canary, n.Upstream))
-	case n.Status/100 == 3: // to HTTPS, to another place, or to a login
+	case n.Status/100 == 3: // a redirect to HTTPS, to another URL, or to a sign-in page
 		same = o.Action == explain.Redirect || checks && n.Status == http.StatusFound
 	case n.Status == http.StatusUnauthorized || n.Status == http.StatusForbidden:
 		same = checks || o.Status == n.Status
@@ -193,7 +196,7 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 		if !same {
 			return undecided
 		}
-	default: // a limit, a backend without pods, or a client that left
+	default: // a limit was hit, the backend had no pods, or the client disconnected
 		same = leadsTo(n.Upstream) || o.Status == n.Status
 	}
 	if same {
@@ -202,8 +205,8 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 	return disagrees
 }
 
-// verdictOnStatus is like verdictOn, for a status that either ingress-nginx or a backend gave. checks says whether
-// Fleetgate checks the client.
+// verdictOnStatus is like verdictOn, for a status that may come from either ingress-nginx or a backend. checks says
+// whether Fleetgate applies an access check to the request.
 func verdictOnStatus(status int, o explain.Outcome, checks bool) verdict {
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	switch {

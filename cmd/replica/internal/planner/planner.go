@@ -1,7 +1,7 @@
-// Package planner tells what a change of manifests would do to the running fleet. It compiles the change against the
-// objects that the replica has read, assembles a copy of the live records without and with the result, and compares
-// the two. Both steps take only what the change can reach. It writes nothing, and holds locks of the replica only while
-// it copies.
+// Package planner predicts the effect of changed manifests on the running Gateways. It compiles the change against the
+// objects that the replica has read. It then assembles a copy of the live records with and without the result, and
+// compares the two. Both steps cover only the objects that the change can affect. The planner writes nothing, and holds
+// the replica's locks only while it copies.
 package planner
 
 import (
@@ -18,27 +18,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Live is the present state of a member cluster. It goes on changing while a plan reads it.
+// Live is the current state of a member cluster. It keeps changing while a plan reads it.
 type Live struct {
 	Objects  *translate.Objects
 	Unknown  []event.Ref // objects that may or may not exist
 	Compiler translate.Config
 	State    *assemble.State
-	Paused   bool // State lacks the changes that Objects has got since the pause began
-	// Room returns the memory that was free at the last garbage collection, in bytes; nil = any amount.
-	Room func() int64
-	// Home is where global policies count, and Order that of their rollout.
-	Home  globals.Home
-	Order []string
-	// Read reads an object of a kind that is read by name, nil = Objects has all of them.
+	Paused   bool // Paused means that State lacks the changes that Objects has received since the cluster was paused.
+	// FreeMemory returns the bytes that were free at the last garbage collection. Nil means that there is no limit.
+	FreeMemory func() int64
+	// Home is the namespace of global policies, and RolloutOrder is the order in which they reach clusters.
+	Home         globals.Home
+	RolloutOrder []string
+	// Read fetches an object of a kind that is read on demand, such as a Secret. Nil means that Objects has all
+	// objects.
 	Read func(context.Context, event.Ref) (event.Object, error)
-	// Open decrypts a live Secret, of which a plan looks only at the certificate.
+	// Open decrypts a live Secret. A plan looks only at the certificate in it.
 	Open func(sealed, additional []byte) ([]byte, error)
 
-	whole bool // makes tests compile and assemble everything, whatever the change reaches
+	compileAll bool // Tests set compileAll to compile and assemble everything, not only the affected objects.
 }
 
-// statusError is an error for the author of a request.
+// statusError is an error with an HTTP status, which is returned to the client.
 type statusError struct {
 	error
 	status int
@@ -47,35 +48,35 @@ type statusError struct {
 // HTTPStatus returns the status of the response.
 func (e statusError) HTTPStatus() int { return e.status }
 
-// Errorf returns an error that is answered with a status.
+// Errorf returns an error that the Handler answers with the given HTTP status.
 func Errorf(status int, format string, args ...any) error {
 	return statusError{fmt.Errorf(format, args...), status}
 }
 
-// side is the fleet before or after the change.
-type side struct {
+// snapshot is the assembled configuration before or after the change.
+type snapshot struct {
 	*assemble.State
 	tracer *explain.Tracer
-	home   string               // the cluster of global policies, "" = their specs are not needed
-	specs  map[record.Key]*spec // see specOf
+	home   string               // the cluster that holds global policies, or "" if their specs are not needed
+	specs  map[record.Key]*spec // the cache of specOf
 }
 
-func newSide(s *assemble.State) side {
-	return side{s, explain.NewTracer(s), "", map[record.Key]*spec{}}
+func newSnapshot(s *assemble.State) snapshot {
+	return snapshot{s, explain.NewTracer(s), "", map[record.Key]*spec{}}
 }
 
 // comparison computes one plan.
 type comparison struct {
 	*change
-	before, after side
-	rewritten     map[record.Object]bool // the routes that may answer differently, nil = any
-	groups        map[string]int         // see addDifference
-	listed        map[any]bool           // see isNew
-	respecified   map[record.Key]bool    // see respecifiedGateways
-	varied        int                    // the variants so far: see maxAllVariants
+	before, after  snapshot
+	affectedRoutes map[record.Object]bool // the routes that may answer differently; nil means any route
+	groups         map[string]int         // the index of each group of differences (see addDifference)
+	seenFindings   map[any]bool           // the findings that isNew has seen
+	editedGateways map[record.Key]bool    // the result of gatewaysWithSpecEdits
+	variantCount   int                    // the request variants tried so far, limited by maxPlanVariants
 }
 
-// newComparison compiles a proposal, and finds all but the differences of a log's requests.
+// newComparison compiles a proposal, and computes the whole plan except for the replay of an access log.
 func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison, error) {
 	ch, err := newChange(live, p)
 	if err != nil {
@@ -88,18 +89,18 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	if err != nil {
 		return nil, err
 	}
-	c := &comparison{change: ch, groups: map[string]int{}, listed: map[any]bool{}}
+	c := &comparison{change: ch, groups: map[string]int{}, seenFindings: map[any]bool{}}
 	if err := c.assemble(newer, p.Replay); err != nil {
 		return nil, err
 	}
 	c.before.home, c.after.home = c.Home.Cluster, c.Home.Cluster
 	c.findRefusals()
 	c.findGatewayLosses(newer)
-	c.findWiderRights()
+	c.findWiderAllowances()
 	c.noteCertificates(newer, time.Now())
 	c.noteGlobals(newer)
 	c.noteRules(newer)
-	c.respecified = c.respecifiedGateways(newer)
+	c.editedGateways = c.gatewaysWithSpecEdits(newer)
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
 			return nil, fmt.Errorf("%s: %w", gateway, err)
@@ -110,17 +111,17 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 
 // isNew reports whether a finding occurs for the first time.
 func (c *comparison) isNew(finding any) bool {
-	known := c.listed[finding]
-	c.listed[finding] = true
+	known := c.seenFindings[finding]
+	c.seenFindings[finding] = true
 	return !known
 }
 
-// name returns the name of a Gateway, with its cluster if that is another one.
-func (c *comparison) name(gateway record.Key) string {
-	return gateway.Namespace + "/" + gateway.Name + c.where(gateway)
+// gatewayName returns a Gateway's namespace and name, followed by its cluster if that is not the plan's cluster.
+func (c *comparison) gatewayName(gateway record.Key) string {
+	return gateway.Namespace + "/" + gateway.Name + c.clusterSuffix(gateway)
 }
 
-func (c *comparison) where(k record.Key) string {
+func (c *comparison) clusterSuffix(k record.Key) string {
 	if k.Cluster == c.result.Cluster {
 		return ""
 	}

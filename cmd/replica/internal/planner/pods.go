@@ -12,27 +12,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// assumePods gives a ready endpoint to each port that the change adds to a Service with a selector. A controller will
-// write their EndpointSlices, so a plan would otherwise say that every new Service answers 503.
+// assumePods gives a ready endpoint to each port that the change adds to a Service with a selector. Kubernetes creates
+// the EndpointSlices only after the change is applied, so a plan would otherwise say that every new Service answers
+// 503.
 func (c *change) assumePods() {
 	for _, e := range c.events {
 		s, ok := e.Object.(*corev1.Service)
 		if !ok || len(s.Spec.Selector) == 0 {
 			continue
 		}
-		old, _ := c.live(e.Ref()).(*corev1.Service)
+		old, _ := c.liveObject(e.Ref()).(*corev1.Service)
 		if old != nil && !equality.Semantic.DeepEqual(old.Spec.Selector, s.Spec.Selector) {
-			c.note("%s selects other pods: the plan uses the endpoints that it has today", e.Ref())
+			c.addNote("%s selects other pods: the plan uses the endpoints that it has today", e.Ref())
 		}
-		if slice := standIn(s, old); len(slice.Ports) > 0 {
+		if slice := placeholderSlice(s, old); len(slice.Ports) > 0 {
 			c.events = append(c.events, event.Of(slice))
-			c.note("%s is assumed to get a ready pod for its new ports", e.Ref())
+			c.addNote("%s is assumed to get a ready pod for its new ports", e.Ref())
 		}
 	}
 }
 
-// standIn returns an EndpointSlice for the ports that the old version of a Service, which may be nil, lacks.
-func standIn(s, old *corev1.Service) *discoveryv1.EndpointSlice {
+// placeholderSlice returns an EndpointSlice for the ports that s has and old lacks. old may be nil.
+func placeholderSlice(s, old *corev1.Service) *discoveryv1.EndpointSlice {
 	slice := &discoveryv1.EndpointSlice{TypeMeta: metav1.TypeMeta{Kind: "EndpointSlice"},
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name + " (planned)",
 			Labels: map[string]string{discoveryv1.LabelServiceName: s.Name}},

@@ -18,11 +18,12 @@ import (
 )
 
 // findLosses lists the checks that a request has to pass before the change, but not after it.
-func (c *comparison) findLosses(before, after passage, r plan.Request) {
+func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
 	route := nameOfRoute(after.Object)
-	// The requests of a deleted route may fall to one that has always been open, and that serves something else.
+	// The requests of a deleted route may fall through to a route that was always unprotected and has other backends.
+	// That is not a loss.
 	fallsThrough := route != nameOfRoute(before.Object) && !c.changed[route] && !shareBackend(before.Answer, after.Answer)
-	if fallsThrough || !slices.ContainsFunc(after.Outcomes, serves) {
+	if fallsThrough || !slices.ContainsFunc(after.Outcomes, servesContent) {
 		return
 	}
 	for _, lost := range lostChecks(before, after) {
@@ -32,31 +33,31 @@ func (c *comparison) findLosses(before, after passage, r plan.Request) {
 	}
 }
 
-// passage is the way of a request through a Gateway.
-type passage struct {
+// requestTrace is the path of a request through a Gateway, with the policies that apply to the request.
+type requestTrace struct {
 	explain.Answer
-	side    side
-	gateway record.Key
-	guards  []guard
-	traffic leaves // of its TrafficPolicies
-	fleet   *spec  // nil = the parameters of the Gateway are invalid
-	// sampled means that other passages stand for the requests which its policies tell from this one. Otherwise it
-	// stands for all requests of its match.
+	snapshot snapshot
+	gateway  record.Key
+	guards   []enforcedPolicy
+	traffic  leafValues // the effective settings of the request's TrafficPolicies
+	fleet    *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
+	// sampled means that the trace represents only the requests that its policies treat like this request, and that
+	// other traces cover the rest. Otherwise the trace represents all requests of its route match.
 	sampled bool
 }
 
-func (s side) passage(gateway record.Key, a explain.Answer, sampled bool) passage {
-	return passage{a, s, gateway, s.guards(gateway, a), s.traffic(gateway, a), s.specOf(gateway), sampled}
+func (s snapshot) newTrace(gateway record.Key, a explain.Answer, sampled bool) requestTrace {
+	return requestTrace{a, s, gateway, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway), sampled}
 }
 
-// lostChecks describes the checks of one passage that another lacks, or has in a form that may admit more.
-func lostChecks(before, after passage) []string {
+// lostChecks describes the checks of the trace before that are missing from the trace after, or may be weaker there.
+func lostChecks(before, after requestTrace) []string {
 	return slices.Concat(lostAccess(before, after), lostRequirements(before.Answer, after.Answer),
 		lostClientAddress(before, after), lostTraffic(before, after))
 }
 
-// serves reports whether an outcome gives the client something, or will once the backend has a pod.
-func serves(o explain.Outcome) bool { return o.Backend != nil || o.Status/100 == 2 }
+// servesContent reports whether an outcome gives the client content, or will once the backend has a pod.
+func servesContent(o explain.Outcome) bool { return o.Backend != nil || o.Status/100 == 2 }
 
 func shareBackend(a, b explain.Answer) bool {
 	return slices.ContainsFunc(a.Outcomes, func(x explain.Outcome) bool {
@@ -74,60 +75,62 @@ func lostRequirements(before, after explain.Answer) (out []string) {
 			out = append(out, name)
 		}
 	}
-	if asksOtherwise(before, after) {
+	if externalAuthDiffers(before, after) {
 		out = append(out, "the settings of external authorization")
 	}
-	if status := before.Taken.GetDirectResponse().GetStatus(); status/100 == 4 && !isLoginPath(before) {
+	if status := before.Taken.GetDirectResponse().GetStatus(); status/100 == 4 && !isPolicyPath(before) {
 		out = append(out, fmt.Sprint("the fixed response ", status))
 	}
 	return out
 }
 
-// isLoginPath reports whether a request is for a path that an AccessPolicy answers itself, such as its callback.
-func isLoginPath(a explain.Answer) bool {
+// isPolicyPath reports whether a request is for a path that an AccessPolicy answers itself, such as its OIDC callback.
+func isPolicyPath(a explain.Answer) bool {
 	return strings.HasPrefix(path.Base(a.Taken.GetName()), "policy-")
 }
 
-// asksOtherwise reports whether two answers have ExternalAuth filters with different settings.
-func asksOtherwise(a, b explain.Answer) bool {
+// externalAuthDiffers reports whether two answers have ExternalAuth filters with different settings.
+func externalAuthDiffers(a, b explain.Answer) bool {
 	return a.Authorizers != "" && b.Authorizers != "" && a.Authorizers != b.Authorizers
 }
 
-// lostClientAddress describes another way to determine the client's address, if a policy of the passage reads that.
-func lostClientAddress(before, after passage) []string {
+// lostClientAddress reports a change in how the client's address is determined, if a policy on the request reads that
+// address.
+func lostClientAddress(before, after requestTrace) []string {
 	if before.fleet == nil || after.fleet == nil || before.fleet.text == after.fleet.text {
 		return nil
 	}
 	reads := slices.Contains(before.Requires, explain.AllowedAddress) ||
-		slices.ContainsFunc(before.guards, func(g guard) bool { return len(g.trusted()) > 0 }) ||
+		slices.ContainsFunc(before.guards, func(g enforcedPolicy) bool { return len(g.trustedRanges()) > 0 }) ||
 		slices.ContainsFunc(before.Selectors, func(s explain.Selector) bool {
 			return s.Field != fieldLimits && len(s.Addresses) > 0
 		})
 	decides := func(path string) bool { return slices.Contains(clientAddressRow.paths, path) }
-	if reads && slices.ContainsFunc(changed(before.fleet.leaves, after.fleet.leaves), decides) {
+	if reads && slices.ContainsFunc(changedPaths(before.fleet.leaves, after.fleet.leaves), decides) {
 		return []string{"the way in which the client's address is determined"}
 	}
 	return nil
 }
 
-// lostTraffic describes what the TrafficPolicies and the CORS of a request newly let its client do with the backend.
-func lostTraffic(before, after passage) (out []string) {
+// lostTraffic describes the additional access to the backend that changed TrafficPolicies or CORS settings give a
+// client.
+func lostTraffic(before, after requestTrace) (out []string) {
 	if !shareBackend(before.Answer, after.Answer) {
 		return nil
 	}
-	for _, text := range trafficPolicyTable.lost("", before.traffic, after.traffic) {
+	for _, text := range trafficPolicyTable.describeLosses("", before.traffic, after.traffic) {
 		out = append(out, record.TrafficPolicy+": "+text)
 	}
 	was, now := corsLeaves(before.Taken), corsLeaves(after.Taken)
 	if len(was) == 0 && len(now) > 0 {
-		was = maps.Clone(now) // One loss says it all.
+		was = maps.Clone(now) // Report only allowCredentials, not every other CORS field as well.
 		delete(was, "cors.allowCredentials")
 	}
-	return append(out, routeFilterTable.lost("cors.", was, now)...)
+	return append(out, routeFilterTable.describeLosses("cors.", was, now)...)
 }
 
-// corsLeaves returns the CORS settings of a route, if they let other sites use the credentials that a browser has.
-func corsLeaves(r *routev3.Route) leaves {
+// corsLeaves returns the CORS settings of a route if they allow credentials, and nil otherwise.
+func corsLeaves(r *routev3.Route) leafValues {
 	var p corsv3.CorsPolicy
 	if config := r.GetTypedPerFilterConfig()[envoy.CORSFilter]; config == nil || config.UnmarshalTo(&p) != nil ||
 		!p.AllowCredentials.GetValue() {
@@ -143,24 +146,24 @@ func corsLeaves(r *routev3.Route) leaves {
 		}
 		return out
 	}
-	return leaves{"cors.allowCredentials": true, "cors.allowOrigins": origins,
+	return leafValues{"cors.allowCredentials": true, "cors.allowOrigins": origins,
 		"cors.allowMethods": list(p.AllowMethods), "cors.allowHeaders": list(p.AllowHeaders),
 		"cors.exposeHeaders": list(p.ExposeHeaders)}
 }
 
-// within reports whether each inner range of addresses is a part of an outer one.
-func within(inner, outer []string) bool {
+// rangesWithin reports whether every address range in inner is contained in a range in outer.
+func rangesWithin(inner, outer []string) bool {
 	return !slices.ContainsFunc(inner, func(value string) bool {
-		part := rangeOf(value)
+		part := parseRange(value)
 		return !slices.ContainsFunc(outer, func(other string) bool {
-			whole := rangeOf(other)
+			whole := parseRange(other)
 			return value == other || whole.Contains(part.Addr()) && whole.Bits() <= part.Bits()
 		})
 	})
 }
 
-// rangeOf reads an address or a range. For other text, it returns one that contains nothing.
-func rangeOf(text string) netip.Prefix {
+// parseRange parses an address or a CIDR range. For invalid text, it returns a prefix that contains nothing.
+func parseRange(text string) netip.Prefix {
 	if address, err := netip.ParseAddr(text); err == nil {
 		return netip.PrefixFrom(address, address.BitLen())
 	}

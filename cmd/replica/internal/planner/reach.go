@@ -13,76 +13,81 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// reach selects the live objects that a compiler needs for a change: those whose records can depend on the change, and
-// those on which these records depend. The first follow from the kinds that change. The others are what the compiler
-// turns out to read, so a reach widens until a trial has read nothing beyond it.
-type reach struct {
+// compileScope selects the live objects that a compiler needs for a change.
+//
+// It starts with the objects whose records can depend on the change, which follow from the changed kinds. It also needs
+// the objects on which those records depend, and only compiling reveals them. So the scope widens until a trial
+// compilation reads nothing outside it.
+type compileScope struct {
 	*change
-	everywhere bool
-	// affected has the namespaces whose records can depend on the change, and whether their other routes can.
-	affected map[string]bool
-	read     map[string]bool    // the namespaces whose objects are given, apart from routes
-	routes   map[event.Ref]bool // further routes that are given
-	gateways bool               // all Gateways are given
+	wholeCluster bool
+	// affected holds the namespaces whose records can depend on the change. The value says whether the namespace's
+	// unchanged routes can depend on it too.
+	affected       map[string]bool
+	readNamespaces map[string]bool    // the namespaces whose objects are in scope, except for routes
+	routes         map[event.Ref]bool // individual routes that are in scope
+	allGateways    bool               // All Gateways are in scope.
 }
 
-func (c *change) newReach() *reach {
-	r := &reach{change: c, everywhere: c.whole, affected: map[string]bool{}, read: map[string]bool{"": true},
-		routes: map[event.Ref]bool{}}
-	shared := map[string]bool{} // the namespaces in which something changes that others may use
+func (c *change) newScope() *compileScope {
+	r := &compileScope{change: c, wholeCluster: c.compileAll, affected: map[string]bool{},
+		readNamespaces: map[string]bool{"": true}, routes: map[event.Ref]bool{}}
+	shared := map[string]bool{} // the namespaces with a changed object that other namespaces may use
 	for _, e := range c.events {
 		switch {
 		case isRoute(e.Kind):
 			r.routes[e.Ref()] = true
-			r.affect(e.Namespace, false)
+			r.markAffected(e.Namespace, false)
 		case e.Kind == "Namespace":
-			r.affect(e.Name, false)
+			r.markAffected(e.Name, false)
 		case translate.Local(e.Kind):
-			r.affect(e.Namespace, true)
-		case slices.Contains(granted, e.Kind):
-			r.affect(e.Namespace, true)
-			r.affectGrantees(e)
+			r.markAffected(e.Namespace, true)
+		case slices.Contains(grantedKinds, e.Kind):
+			r.markAffected(e.Namespace, true)
+			r.markGrantees(e)
 			shared[e.Namespace] = true
 		default:
-			r.everywhere = true
+			r.wholeCluster = true
 		}
 	}
 	for namespace := range shared {
 		for _, e := range slices.Collect(c.Objects.In(namespace)) {
-			r.affectGrantees(e)
-			r.everywhere = r.everywhere || e.Kind == "EnvoyFleet" // Any Gateway may name it, without a grant.
+			r.markGrantees(e)
+			// Any Gateway may name an EnvoyFleet, without a grant.
+			r.wholeCluster = r.wholeCluster || e.Kind == "EnvoyFleet"
 		}
 	}
-	r.affectQuotas()
+	r.markOverQuota()
 	return r
 }
 
-// granted lists the kinds that matter to another namespace only if a ReferenceGrant names it.
-var granted = append(kinds.Names(kinds.MustExist),
+// grantedKinds lists the kinds that affect another namespace only if a ReferenceGrant names that namespace.
+var grantedKinds = append(kinds.Names(kinds.MustExist),
 	"TrafficPolicy", "ReferenceGrant")
 
 func isRoute(kind string) bool { return kinds.Named(kind).Record == record.KindRoute }
 
-func (r *reach) affect(namespace string, routes bool) {
-	r.affected[namespace], r.read[namespace] = r.affected[namespace] || routes, true
+func (r *compileScope) markAffected(namespace string, routes bool) {
+	r.affected[namespace], r.readNamespaces[namespace] = r.affected[namespace] || routes, true
 }
 
-// affectGrantees adds the namespaces that an object names, if it is a ReferenceGrant.
-func (r *reach) affectGrantees(e event.Event) {
+// markGrantees marks the namespaces to which a ReferenceGrant grants access as affected. It ignores other kinds.
+func (r *compileScope) markGrantees(e event.Event) {
 	if e.Kind != "ReferenceGrant" || e.Unpack() != nil || e.Object == nil {
 		return
 	}
 	grant, ok := e.Object.(*gatewayv1.ReferenceGrant)
-	r.everywhere = r.everywhere || !ok
+	r.wholeCluster = r.wholeCluster || !ok
 	if ok {
 		for _, from := range grant.Spec.From {
-			r.affect(string(from.Namespace), true)
+			r.markAffected(string(from.Namespace), true)
 		}
 	}
 }
 
-// affectQuotas adds the routes of the namespaces that may exceed their limit, before or after the change.
-func (r *reach) affectQuotas() {
+// markOverQuota marks all routes of a namespace as affected if the namespace may exceed its route limit, before or
+// after the change.
+func (r *compileScope) markOverQuota() {
 	limit := r.Compiler.Limits.Routes
 	for namespace, all := range r.affected {
 		if all || limit == 0 {
@@ -98,10 +103,10 @@ func (r *reach) affectQuotas() {
 	}
 }
 
-// events returns the live objects within the reach, except those that the compiler looks up.
-func (r *reach) events() (out []event.Event) {
+// events returns the live objects in scope, except for the kinds that the compiler looks up on demand.
+func (r *compileScope) events() (out []event.Event) {
 	add := func(e event.Event) {
-		if r.whole || !translate.AlwaysBorrowed(e.Kind) {
+		if r.compileAll || !translate.AlwaysBorrowed(e.Kind) {
 			out = append(out, e)
 		}
 	}
@@ -110,16 +115,16 @@ func (r *reach) events() (out []event.Event) {
 			out = append(out, event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, Unknown: true})
 		}
 	}
-	if r.everywhere || r.gateways {
+	if r.wholeCluster || r.allGateways {
 		for e := range r.Objects.All() {
-			if r.everywhere || e.Kind == "Gateway" && !r.read[e.Namespace] {
+			if r.wholeCluster || e.Kind == "Gateway" && !r.readNamespaces[e.Namespace] {
 				add(e)
 			}
 		}
 	}
-	for namespace := range r.read {
+	for namespace := range r.readNamespaces {
 		for e := range r.Objects.In(namespace) {
-			if !r.everywhere && (!isRoute(e.Kind) || r.affected[namespace] || r.routes[e.Ref()]) {
+			if !r.wholeCluster && (!isRoute(e.Kind) || r.affected[namespace] || r.routes[e.Ref()]) {
 				add(e)
 			}
 		}
@@ -127,10 +132,10 @@ func (r *reach) events() (out []event.Event) {
 	return out
 }
 
-// referenced returns the live records that the change can affect although no route within the reach refers to them. A
-// route of another namespace may, or one that is rolled back.
-func (r *reach) referenced() map[record.Key]bool {
-	out, needed := map[record.Key]bool{}, r.everywhere
+// referencedRecords returns the live records that the change can affect even if no route in scope refers to them. A
+// route in another namespace, or a rolled-back route, may still refer to them.
+func (r *compileScope) referencedRecords() map[record.Key]bool {
+	out, needed := map[record.Key]bool{}, r.wholeCluster
 	for _, all := range r.affected {
 		needed = needed || all
 	}
@@ -138,16 +143,16 @@ func (r *reach) referenced() map[record.Key]bool {
 		return out
 	}
 	for k := range r.State.EachKey() {
-		if k.Cluster == r.result.Cluster && (r.everywhere || r.affected[k.Namespace]) {
+		if k.Cluster == r.result.Cluster && (r.wholeCluster || r.affected[k.Namespace]) {
 			out[k] = true
 		}
 	}
 	return out
 }
 
-// widen adds what a trial has read beyond the reach, and reports whether there was anything.
-func (r *reach) widen(t trial) (wider bool) {
-	if r.everywhere {
+// widen adds the objects that a trial compilation has read outside the scope, and reports whether there were any.
+func (r *compileScope) widen(t trialCompile) (wider bool) {
+	if r.wholeCluster {
 		return false
 	}
 	for k, changed := range t.visited {
@@ -158,13 +163,13 @@ func (r *reach) widen(t trial) (wider bool) {
 			switch {
 			case translate.AlwaysBorrowed(ref.Kind):
 			case ref.Kind == "Gateway" && ref.Namespace == "":
-				wider, r.gateways = wider || !r.gateways, true
+				wider, r.allGateways = wider || !r.allGateways, true
 			case isRoute(ref.Kind):
 				if changed && !r.affected[ref.Namespace] && !r.routes[ref] && r.Objects.Get(ref) != nil {
-					wider, r.routes[ref], r.read[ref.Namespace] = true, true, true
+					wider, r.routes[ref], r.readNamespaces[ref.Namespace] = true, true, true
 				}
-			case !r.read[ref.Namespace]:
-				wider, r.read[ref.Namespace] = true, true
+			case !r.readNamespaces[ref.Namespace]:
+				wider, r.readNamespaces[ref.Namespace] = true, true
 			}
 		}
 	}

@@ -219,7 +219,7 @@ func bothPlans(t *testing.T, s *site, change, base string, seen map[string]int) 
 	seen["plans"]++
 	if len(c.before.Objects()) < len(s.state.Objects()) {
 		seen["excerpts"]++
-		for _, kind := range plan.Findings {
+		for _, kind := range plan.FindingKinds {
 			if report.Has(kind) {
 				seen[kind]++
 			}

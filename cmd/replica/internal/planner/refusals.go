@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// refusal is a plan.Refusal with its object.
+// refusal is a plan.Refusal together with the refused object and the cause.
 type refusal struct {
 	plan.Refusal
 	subject rootcause.Object
@@ -23,14 +23,15 @@ type refusal struct {
 }
 
 func (r refusal) finding() rootcause.Finding {
-	// A plan leaves out what is wrong already, so another problem of a listener must not stand for a closed one.
-	if r.subject.Kind != "AccessPolicy" && !rootcause.IsClosed(r.Reason) {
+	// A plan omits existing problems, so a listener that fails closed must not be grouped under another problem of the
+	// listener.
+	if r.subject.Kind != "AccessPolicy" && !rootcause.IsFailClosed(r.Reason) {
 		return rootcause.Finding{}
 	}
 	return rootcause.Finding{Subject: r.subject, Reason: r.Reason, Code: r.Code, Cause: r.cause}
 }
 
-// findRefusals lists the refusals, each cause once.
+// findRefusals adds the refusals to the result, grouped by root cause.
 func (c *comparison) findRefusals() {
 	amend := func(cause refusal, _ []refusal, text string) refusal {
 		cause.Message += text
@@ -42,25 +43,25 @@ func (c *comparison) findRefusals() {
 	c.findMissingClasses()
 }
 
-// refusals returns all that would be wrong with the objects that change, and what would be newly wrong with others.
+// refusals returns all problems that the changed objects would have, and the new problems of unchanged objects.
 func (c *comparison) refusals() (out []refusal) {
 	keys := c.after.Objects()
 	slices.SortFunc(keys, record.Key.Compare)
 	for _, k := range keys {
 		var ref event.Ref
 		ref.Kind, ref.Namespace, ref.Name = translate.ObjectOf(k)
-		name := ref.String() + c.where(k)
+		name := ref.String() + c.clusterSuffix(k)
 		now, known := statusview.Refusals(c.after.State, k)
 		var old []statusview.Refusal
 		if !known {
-			now = c.abandoned(k, ref)
+			now = c.noLongerServed(k, ref)
 		} else if len(now) > 0 && !c.changed[name] {
 			old, _ = statusview.Refusals(c.before.State, k)
 		}
 		for _, r := range now {
-			if !c.refusedAlready(k, r, old) {
+			if !c.wasAlreadyRefused(k, r, old) {
 				out = append(out, refusal{
-					plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref), Reason: r.Reason,
+					plan.Refusal{Object: name, Part: r.Part, Place: c.positionOf(k, ref), Reason: r.Reason,
 						Message: r.Message, Code: r.Code},
 					rootcause.Object{Cluster: k.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, r.Cause})
 			}
@@ -69,26 +70,27 @@ func (c *comparison) refusals() (out []refusal) {
 	return out
 }
 
-func (c *comparison) placeOf(k record.Key, ref event.Ref) string {
+func (c *comparison) positionOf(k record.Key, ref event.Ref) string {
 	if k.Cluster != c.result.Cluster {
 		return ""
 	}
-	return c.places[ref]
+	return c.positions[ref]
 }
 
-// abandoned returns a refusal for an object without a status if it has one today.
-func (c *comparison) abandoned(k record.Key, ref event.Ref) []statusview.Refusal {
+// noLongerServed is called for an object that has no status after the change. It returns a refusal if the object has a
+// status today.
+func (c *comparison) noLongerServed(k record.Key, ref event.Ref) []statusview.Refusal {
 	if _, known := statusview.Refusals(c.before.State, k); known {
 		return []statusview.Refusal{{Reason: "NotServed",
 			Message: "Fleetgate would no longer serve it: check the name and the class of its Gateway"}}
 	}
-	if c.changed[ref.String()+c.where(k)] && (k.Kind == record.KindRoute || k.Kind == record.KindListenerSet) {
-		c.note("%s belongs to no Gateway of Fleetgate", ref)
+	if c.changed[ref.String()+c.clusterSuffix(k)] && (k.Kind == record.KindRoute || k.Kind == record.KindListenerSet) {
+		c.addNote("%s belongs to no Gateway of Fleetgate", ref)
 	}
 	return nil
 }
 
-// findMissingClasses lists the Gateways whose class no controller has. They get no status.
+// findMissingClasses lists the Gateways whose GatewayClass does not exist. These Gateways get no status.
 func (c *comparison) findMissingClasses() {
 	for _, e := range c.events {
 		g, ok := e.Object.(*gatewayv1.Gateway)
@@ -97,14 +99,14 @@ func (c *comparison) findMissingClasses() {
 		}
 		class := event.Ref{Kind: "GatewayClass", Name: string(g.Spec.GatewayClassName)}
 		if c.Objects.Get(class) == nil && c.applied[class] == nil {
-			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.places[e.Ref()], Reason: "NoClass",
+			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.positions[e.Ref()], Reason: "NoClass",
 				Message: class.String() + " does not exist: correct the name, or create it", Code: record.CodeClassNotFound})
 		}
 	}
 }
 
-// noteRules notes the rules that would newly fail without a condition that says so.
-// newer has the records that the change writes.
+// noteRules adds a note for each route rule that would start to fail without any condition reporting it. newer holds
+// the records that the change writes.
 func (c *comparison) noteRules(newer map[record.Key]*record.Content) {
 	// A change of a Gateway or a ListenerSet can change the policies in front of any route.
 	listeners := false
@@ -115,10 +117,10 @@ func (c *comparison) noteRules(newer map[record.Key]*record.Content) {
 		if !listeners && newer[k] == nil {
 			return true
 		}
-		after := problems.OfRules(c.after.State, k)
-		return after == nil || reflect.DeepEqual(after, problems.OfRules(c.before.State, k))
+		after := problems.RuleFinding(c.after.State, k)
+		return after == nil || reflect.DeepEqual(after, problems.RuleFinding(c.before.State, k))
 	})
 	for _, f := range problems.OfRoutes(c.after.State, routes) {
-		c.note("%s", f)
+		c.addNote("%s", f)
 	}
 }

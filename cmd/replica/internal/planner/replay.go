@@ -14,27 +14,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// replay compares the answers to the requests of a log. A log names neither the Gateway nor the port, so a request is
-// tried on the ports that have its host.
+// replay compares the answers to the requests in an access log. A log names neither the Gateway nor the port, so each
+// request is tried on the ports that serve its host.
 type replay struct {
 	*comparison
 	ports     explain.Domains[port]
-	hosts     map[string][]string // by upstream: the hosts whose routes lead to it after the change
+	hosts     map[string][]string // for each upstream, the hosts whose routes lead to it after the change
 	upstreams map[explain.Backend][]string
 }
 
-// newReplay returns a replay for the Gateway of a name, "" = all of the cluster.
+// newReplay returns a replay for the Gateway named by only, or for all Gateways of the cluster if only is empty.
 func newReplay(c *comparison, only string) (*replay, error) {
 	r := &replay{comparison: c, ports: explain.Domains[port]{}, hosts: map[string][]string{},
 		upstreams: map[explain.Backend][]string{}}
-	places, found := map[place]bool{}, only == ""
+	places, found := map[virtualHost]bool{}, only == ""
 	for _, gateway := range c.gateways() {
 		if gateway.Cluster != c.result.Cluster && !c.global || only != "" && only != gateway.Namespace+"/"+gateway.Name {
 			continue
 		}
 		found = true
-		for _, s := range []side{c.before, c.after} {
-			sites, err := s.sites(gateway)
+		for _, s := range []snapshot{c.before, c.after} {
+			sites, err := s.matchesByHost(gateway)
 			if err != nil {
 				return nil, err
 			}
@@ -51,7 +51,7 @@ func newReplay(c *comparison, only string) (*replay, error) {
 	if !found {
 		return nil, Errorf(http.StatusBadRequest, "cluster %s has no Gateway %s", c.result.Cluster, only)
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(places), place.compare) {
+	for _, at := range slices.SortedFunc(maps.Keys(places), virtualHost.compare) {
 		r.ports[at.domain] = append(r.ports[at.domain], at.port)
 	}
 	return r, nil
@@ -63,7 +63,7 @@ type attempt struct {
 	probe explain.Probe
 }
 
-// attempts returns a request for a host on each port that may have received it.
+// attempts returns one attempt for each port that may have received a logged request for host.
 func (r *replay) attempts(e accesslog.Entry, host string) (out []attempt) {
 	authority := url.URL{Host: host}
 	name := strings.TrimSuffix(authority.Hostname(), ".")
@@ -73,7 +73,7 @@ func (r *replay) attempts(e accesslog.Entry, host string) (out []attempt) {
 	}
 	ports := r.ports.Covering(name)
 	named := func(p port) bool { return strconv.Itoa(p.number) == authority.Port() }
-	hasPort := slices.ContainsFunc(ports, named) // otherwise it is that of a load balancer
+	hasPort := slices.ContainsFunc(ports, named) // If no port matches, the logged port belongs to a load balancer.
 	from, _ := netip.ParseAddr(e.Client)
 	for i, p := range ports {
 		if slices.Contains(ports[:i], p) || hasPort && !named(p) || e.Scheme != "" && e.Scheme != p.scheme {
@@ -86,14 +86,14 @@ func (r *replay) attempts(e accesslog.Entry, host string) (out []attempt) {
 	return out
 }
 
-// logged returns a request of the log as it may be shown.
-func (r *replay) logged(e accesslog.Entry, a attempt) plan.Request {
+// displayRequest returns a logged request in a form that is safe to show, without its query.
+func (r *replay) displayRequest(e accesslog.Entry, a attempt) plan.Request {
 	request := r.requestOf(a.port, a.probe)
 	request.URL, request.Line = withoutQuery(request.URL), e.Line
 	return request
 }
 
-// add compares the answers to an entry.
+// add compares the answers to one log entry before and after the change.
 func (r *replay) add(e accesslog.Entry) error {
 	e.Line = max(e.Line, 1)
 	if e.Nginx.Status != 0 {
@@ -103,7 +103,7 @@ func (r *replay) add(e accesslog.Entry) error {
 		attempt
 		before, after explain.Answer
 	}
-	var all, same []traced // same has those that take the logged route today
+	var all, same []traced // same holds the attempts that take the logged route today.
 	for _, a := range r.attempts(e, e.Host) {
 		before, after, err := r.trace(a.port, a.probe)
 		if err != nil {
@@ -123,10 +123,10 @@ func (r *replay) add(e accesslog.Entry) error {
 	}
 	r.result.Counts.Compared += e.Count
 	for _, t := range same {
-		before, after := r.before.passage(t.gateway, t.before, true), r.after.passage(t.gateway, t.after, true)
+		before, after := r.before.newTrace(t.gateway, t.before, true), r.after.newTrace(t.gateway, t.after, true)
 		if settings, differs := differences(before, after); differs {
-			request := r.logged(e, t.attempt)
-			was, is := answersOf(t.before, t.after, request, settings)
+			request := r.displayRequest(e, t.attempt)
+			was, is := displayAnswers(t.before, t.after, request, settings)
 			r.addDifference(request, "", e.Count, was, is, settings)
 			break
 		}

@@ -112,7 +112,7 @@ func (s *site) config(cluster string) translate.Config {
 }
 
 func (s *site) live(_ context.Context, cluster string) (Live, error) {
-	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, whole: s.whole, Room: s.room,
+	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, compileAll: s.whole, FreeMemory: s.room,
 		Home: home,
 		Open: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Read: func(_ context.Context, ref event.Ref) (event.Object, error) {

@@ -18,14 +18,15 @@ import (
 // Loss is a check that requests would no longer have to pass if another version of a route were served.
 type Loss struct {
 	plan.Loss
-	// Unguarded means that the route itself would serve without any AccessPolicy what has had one.
+	// Unguarded means that the route itself would serve, without any AccessPolicy, requests that are protected today.
 	Unguarded bool
 }
 
-// RouteLosses compares two States that differ in one route. It lists the checks that a request loses, also by falling
-// to another route, and those that are missing on a new way to what the route serves, such as on another listener.
+// RouteLosses compares two States that differ in one route. It lists the checks that a request loses, including by
+// falling through to another route. It also lists the checks that are missing where the route's backends become newly
+// reachable, such as on another listener.
 func RouteLosses(ctx context.Context, before, after *assemble.State, route record.Key) ([]Loss, error) {
-	c := routeComparison{before: newSide(before), after: newSide(after), route: nameOfRoute(routeOf(route))}
+	c := routeComparison{before: newSnapshot(before), after: newSnapshot(after), route: nameOfRoute(routeOf(route))}
 	for _, gateway := range before.Gateways() {
 		if gateway.Cluster != route.Cluster {
 			continue
@@ -37,32 +38,32 @@ func RouteLosses(ctx context.Context, before, after *assemble.State, route recor
 	return c.losses(), nil
 }
 
-// routeComparison has the requests that a route can affect.
+// routeComparison collects and compares the requests that one route can affect.
 type routeComparison struct {
-	before, after side
+	before, after snapshot
 	route         string
-	requests      []traced
-	ways          []passage // on which the route serves before the change
+	requests      []tracedRequest
+	formerTraces  []requestTrace // the distinct traces on which the route serves before the change
 }
 
-// traced is a request with its passages.
-type traced struct {
+// tracedRequest is a request with its traces before and after the change.
+type tracedRequest struct {
 	plan.Request
-	before, after passage
+	before, after requestTrace
 }
 
 func (c *routeComparison) traceGateway(ctx context.Context, gateway record.Key) error {
-	before, err := c.before.sites(gateway)
+	before, err := c.before.matchesByHost(gateway)
 	if err != nil {
 		return err
 	}
-	after, err := c.after.sites(gateway)
+	after, err := c.after.matchesByHost(gateway)
 	if err != nil {
 		return err
 	}
 	both := maps.Clone(before)
 	maps.Copy(both, after)
-	for _, at := range slices.SortedFunc(maps.Keys(both), place.compare) {
+	for _, at := range slices.SortedFunc(maps.Keys(both), virtualHost.compare) {
 		probes := c.probes(at, slices.Concat(matchesAt(before, at), matchesAt(after, at)))
 		if err := c.traceAll(ctx, gateway, probes); err != nil {
 			return err
@@ -71,7 +72,8 @@ func (c *routeComparison) traceGateway(ctx context.Context, gateway record.Key) 
 	return nil
 }
 
-// traceAll traces some probes. For those that are refused, it also traces what the rules of their policies select.
+// traceAll traces the given probes. If a probe is denied before or after the change, traceAll also traces the variants
+// of the probe that its policies' rules select.
 func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, probes []explain.Probe) error {
 	seen, given := map[string]bool{}, len(probes)
 	for i := 0; i < len(probes); i++ {
@@ -80,10 +82,10 @@ func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, prob
 			return err
 		}
 		if i >= given ||
-			slices.ContainsFunc(r.before.Outcomes, serves) && slices.ContainsFunc(r.after.Outcomes, serves) {
+			slices.ContainsFunc(r.before.Outcomes, servesContent) && slices.ContainsFunc(r.after.Outcomes, servesContent) {
 			continue
 		}
-		for _, p := range ownVariants(probes[i], slices.Concat(r.before.Selectors, r.after.Selectors)) {
+		for _, p := range selectorVariants(probes[i], slices.Concat(r.before.Selectors, r.after.Selectors)) {
 			if id := requestFor(p).String(); !seen[id] {
 				seen[id], probes = true, append(probes, p)
 			}
@@ -92,9 +94,9 @@ func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, prob
 	return nil
 }
 
-// probes returns requests for each match of a place, and for what the route's matches have in common with each other
-// one. It returns none if the route has no part in the place.
-func (c *routeComparison) probes(at place, matches []explain.Match) (out []explain.Probe) {
+// probes returns requests for each match of a virtual host, and for each overlap between a match of the route and
+// another match. It returns nil for an HTTP host on which the route has no match.
+func (c *routeComparison) probes(at virtualHost, matches []explain.Match) (out []explain.Probe) {
 	own := slices.DeleteFunc(slices.Clone(matches), func(m explain.Match) bool { return nameOfRoute(m.Object) != c.route })
 	if at.isHTTP() && len(own) == 0 {
 		return nil
@@ -120,13 +122,13 @@ func (c *routeComparison) probes(at place, matches []explain.Match) (out []expla
 	return out
 }
 
-// mayOverlap reports whether some path may meet two matches.
+// mayOverlap reports whether a path could satisfy both matches.
 func mayOverlap(a, b *routev3.RouteMatch) bool {
 	literal := func(m *routev3.RouteMatch) string { return m.GetPath() + m.GetPrefix() + m.GetPathSeparatedPrefix() }
 	return strings.HasPrefix(literal(a), literal(b)) || strings.HasPrefix(literal(b), literal(a))
 }
 
-// withConditions returns a match with the path of one match, and all other conditions of both.
+// withConditions returns a match with the path of m, and all other conditions of both matches.
 func withConditions(m, other *routev3.RouteMatch) *routev3.RouteMatch {
 	return &routev3.RouteMatch{PathSpecifier: m.GetPathSpecifier(), Grpc: cmp.Or(m.GetGrpc(), other.GetGrpc()),
 		Headers:         slices.Concat(m.GetHeaders(), other.GetHeaders()),
@@ -137,35 +139,35 @@ func requestFor(p explain.Probe) plan.Request {
 	return plan.Request{Method: p.Method, URL: p.URL.String(), Header: p.Header}
 }
 
-func (c *routeComparison) trace(gateway record.Key, p explain.Probe) (traced, error) {
+func (c *routeComparison) trace(gateway record.Key, p explain.Probe) (tracedRequest, error) {
 	before, err := c.before.tracer.Trace(gateway, p)
 	if err != nil {
-		return traced{}, err
+		return tracedRequest{}, err
 	}
 	after, err := c.after.tracer.Trace(gateway, p)
-	r := traced{requestFor(p), c.before.passage(gateway, before, false), c.after.passage(gateway, after, false)}
-	isSame := func(way passage) bool {
+	r := tracedRequest{requestFor(p), c.before.newTrace(gateway, before, false), c.after.newTrace(gateway, after, false)}
+	isSame := func(way requestTrace) bool {
 		return way.Route == before.Route && len(lostChecks(way, r.before))+len(lostChecks(r.before, way)) == 0
 	}
-	if c.serves(r.before) && !slices.ContainsFunc(c.ways, isSame) {
-		c.ways = append(c.ways, r.before)
+	if c.isServedByRoute(r.before) && !slices.ContainsFunc(c.formerTraces, isSame) {
+		c.formerTraces = append(c.formerTraces, r.before)
 	}
-	if slices.ContainsFunc(after.Outcomes, serves) {
+	if slices.ContainsFunc(after.Outcomes, servesContent) {
 		c.requests = append(c.requests, r)
 	}
 	return r, err
 }
 
-// serves reports whether the route gives the client something on a passage.
-func (c *routeComparison) serves(p passage) bool {
-	return nameOfRoute(p.Object) == c.route && slices.ContainsFunc(p.Outcomes, serves)
+// isServedByRoute reports whether the compared route handles a request and gives the client content.
+func (c *routeComparison) isServedByRoute(p requestTrace) bool {
+	return nameOfRoute(p.Object) == c.route && slices.ContainsFunc(p.Outcomes, servesContent)
 }
 
 func (c *routeComparison) losses() (out []Loss) {
 	listed := map[lossID]bool{}
 	for _, r := range c.requests {
-		for _, before := range append([]passage{r.before}, c.formerWay(r)...) {
-			unguarded := c.serves(r.after) && len(before.guards) > 0 && len(r.after.guards) == 0
+		for _, before := range append([]requestTrace{r.before}, c.baselineFor(r)...) {
+			unguarded := c.isServedByRoute(r.after) && len(before.guards) > 0 && len(r.after.guards) == 0
 			for _, lost := range lostChecks(before, r.after) {
 				if id := (lossID{nameOfRoute(r.after.Object), lost, unguarded}); !listed[id] {
 					listed[id] = true
@@ -183,18 +185,19 @@ type lossID struct {
 	unguarded   bool
 }
 
-// formerWay returns what a request is measured by if the route newly serves it: of the ways that led to the same
-// backend, or else of all, the one from which it loses the least. It returns none for other requests.
-func (c *routeComparison) formerWay(r traced) []passage {
-	if !c.serves(r.after) || shareBackend(r.before.Answer, r.after.Answer) || len(c.ways) == 0 {
+// baselineFor returns the former trace against which to compare a request that the route newly serves, and nil for
+// other requests. It considers the former traces to the same backend, or all former traces if there are none. It picks
+// the trace against which the request loses the fewest checks.
+func (c *routeComparison) baselineFor(r tracedRequest) []requestTrace {
+	if !c.isServedByRoute(r.after) || shareBackend(r.before.Answer, r.after.Answer) || len(c.formerTraces) == 0 {
 		return nil
 	}
-	elsewhere := func(way passage) bool { return !shareBackend(way.Answer, r.after.Answer) }
-	ways := slices.DeleteFunc(slices.Clone(c.ways), elsewhere)
+	elsewhere := func(way requestTrace) bool { return !shareBackend(way.Answer, r.after.Answer) }
+	ways := slices.DeleteFunc(slices.Clone(c.formerTraces), elsewhere)
 	if len(ways) == 0 {
-		ways = c.ways
+		ways = c.formerTraces
 	}
-	return []passage{slices.MinFunc(ways, func(a, b passage) int {
+	return []requestTrace{slices.MinFunc(ways, func(a, b requestTrace) int {
 		return len(lostChecks(a, r.after)) - len(lostChecks(b, r.after))
 	})}
 }

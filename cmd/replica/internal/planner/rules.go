@@ -9,10 +9,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A request decides about the paths, methods and headers of rules and exceptions. What is left of them are conditions
-// on addresses and claims, and this file compares those.
+// A sample request already determines whether the paths, methods and headers of rules and exceptions match. This file
+// compares the remaining conditions, on addresses and claims.
 
-// The fields of an AccessPolicy that have selectors.
+// These AccessPolicy fields have selectors, which match a subset of requests.
 const (
 	fieldRules      = "rules"
 	fieldExceptions = "skipAuthentication"
@@ -21,8 +21,8 @@ const (
 
 var admitAll = []record.AccessRule{{Allows: true}}
 
-// rules returns the rules or the exceptions of a policy on a passage.
-func (p passage) rules(policy, field string) (out []record.AccessRule) {
+// rules returns the entries of a policy's field, such as its rules or exceptions, that apply to the traced request.
+func (p requestTrace) rules(policy, field string) (out []record.AccessRule) {
 	for _, s := range p.Selectors {
 		switch {
 		case s.Field != field || s.Policy != policy:
@@ -36,8 +36,9 @@ func (p passage) rules(policy, field string) (out []record.AccessRule) {
 	return out
 }
 
-// admitsNoMore reports whether one list of rules is certain to admit only what another does. That is so if for each of
-// its rules that allows, the other has a wider one, and if what the other denies first is still denied first.
+// admitsNoMore reports whether the rules in now are certain to admit only requests that the rules in was admit. For
+// each allow rule in now, was must have an allow rule that covers it. Every earlier deny rule in was must also be
+// covered by an earlier deny rule in now.
 func admitsNoMore(now, was []record.AccessRule) bool {
 	for i, rule := range now {
 		settled := func(r record.AccessRule) bool {
@@ -59,15 +60,16 @@ func admitsNoMore(now, was []record.AccessRule) bool {
 	return true
 }
 
-// covers reports whether one rule is certain to match all that another does, if both are read alike.
+// covers reports whether outer is certain to match every request that inner matches, provided that both rules are
+// evaluated in the same way.
 func covers(outer, inner record.AccessRule) bool {
-	return among(inner.Paths, outer.Paths) && among(inner.Methods, outer.Methods) &&
+	return isSubset(inner.Paths, outer.Paths) && isSubset(inner.Methods, outer.Methods) &&
 		implies(inner.Headers, outer.Headers) && implies(inner.Claims, outer.Claims) &&
-		(len(outer.Addresses) == 0 || len(inner.Addresses) > 0 && within(inner.Addresses, outer.Addresses))
+		(len(outer.Addresses) == 0 || len(inner.Addresses) > 0 && rangesWithin(inner.Addresses, outer.Addresses))
 }
 
-// among reports whether each inner value is an outer one. An empty list stands for all values.
-func among(inner, outer []string) bool {
+// isSubset reports whether every value in inner is also in outer. An empty list stands for all values.
+func isSubset(inner, outer []string) bool {
 	return len(outer) == 0 ||
 		len(inner) > 0 && !slices.ContainsFunc(inner, func(v string) bool { return !slices.Contains(outer, v) })
 }
@@ -76,46 +78,48 @@ func among(inner, outer []string) bool {
 func implies(inner, outer []record.NamedValues) bool {
 	return !slices.ContainsFunc(outer, func(o record.NamedValues) bool {
 		return !slices.ContainsFunc(inner, func(i record.NamedValues) bool {
-			return i.Name == o.Name && among(i.AnyOf, o.AnyOf) && containOne(valuesIn(i), o.Contains)
+			return i.Name == o.Name && isSubset(i.AnyOf, o.AnyOf) && eachContainsAny(valuesIn(i), o.Contains)
 		})
 	})
 }
 
-// valuesIn returns the values or texts that a condition names.
+// valuesIn returns the exact values and the substrings that a condition names.
 func valuesIn(c record.NamedValues) []string { return slices.Concat(c.AnyOf, c.Contains) }
 
-// containOne reports whether each value contains one of some texts. An empty list stands for all values.
-func containOne(values, texts []string) bool {
+// eachContainsAny reports whether every value contains at least one of the texts. An empty list stands for all values.
+func eachContainsAny(values, texts []string) bool {
 	return len(texts) == 0 || len(values) > 0 && !slices.ContainsFunc(values, func(v string) bool {
 		return !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(v, text) })
 	})
 }
 
-// selectorDifferences names the fields with selectors that treat the request of two passages differently.
-func selectorDifferences(a, b passage) (out []string) {
+// selectorDifferences names the fields with selectors that treat a request differently in two traces.
+func selectorDifferences(a, b requestTrace) (out []string) {
 	for _, field := range []string{fieldLimits, fieldRules, fieldExceptions} {
 		differs := !slices.Equal(effectsOf(a.Answer, field), effectsOf(b.Answer, field))
-		if differs && (field != fieldLimits || !sameSpecs(a, b, field)) { // Only the effects of limits are texts.
+		// Rate limits are compared by display text, so their specs must differ too.
+		if differs && (field != fieldLimits || !sameSpecs(a, b, field)) {
 			out = append(out, field)
 		}
 	}
 	return out
 }
 
-// effectsOf describes what a field does with the request of an answer, for each policy in which it does something.
+// effectsOf describes the effect of a field on the traced request, for each policy in which the field has an effect.
 func effectsOf(a explain.Answer, field string) (out []string) {
 	for _, p := range a.Policies {
 		at := slices.IndexFunc(p.Settings, func(s explain.Setting) bool { return s.Field == field })
 		if at < 0 || p.ReplacedBy != "" {
 			continue
 		}
-		met := passage{Answer: a, sampled: true}.rules(p.String(), field)
+		met := requestTrace{Answer: a, sampled: true}.rules(p.String(), field)
 		switch {
 		case field != fieldLimits:
 			if field == fieldRules && !admitsNoMore(admitAll, met) || field == fieldExceptions && len(met) > 0 {
 				out = append(out, describeRules(met))
 			}
-		case len(passage{Answer: a}.rules(p.String(), field)) == 0: // all its limits count all requests
+		case len(requestTrace{Answer: a}.rules(p.String(), field)) == 0:
+			// The policy's limits have no match, so they count all requests.
 			out = append(out, p.Settings[at].Value)
 		default:
 			for _, limit := range met {
@@ -126,7 +130,8 @@ func effectsOf(a explain.Answer, field string) (out []string) {
 	return out
 }
 
-// describeRules returns the conditions of the rules that can decide about a request which meets them all.
+// describeRules describes the address and claim conditions of the rules that can decide a request. met lists the rules
+// whose other conditions the request meets.
 func describeRules(met []record.AccessRule) string {
 	text, decisive := "", ""
 	for _, r := range met {

@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// comparePlace compares the answers to one request for each match that a place has before or after the change, and to
-// one that needs no match.
-func (c *comparison) comparePlace(ctx context.Context, at place, before, after []explain.Match, list bool) error {
+// compareHost compares the answers to sample requests on a virtual host. It uses one request for each match that the
+// host has before or after the change, and one generic request.
+func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, after []explain.Match, list bool) error {
 	sampled, compared := map[string]bool{}, map[string]bool{}
 	for i, m := range slices.Concat(after, before, []explain.Match{{}}) {
 		own := c.before
@@ -31,7 +31,7 @@ func (c *comparison) comparePlace(ctx context.Context, at place, before, after [
 		}
 		request := c.requestOf(at.port, p)
 		if i < len(after) && a.Route != m.Name {
-			c.shadowed(m, a, request)
+			c.reportShadowed(m, a, request)
 		}
 		if !sampled[request.String()] {
 			sampled[request.String()] = true
@@ -43,14 +43,15 @@ func (c *comparison) comparePlace(ctx context.Context, at place, before, after [
 	return nil
 }
 
-// compareSample compares the answers to a probe and to its variants. compared has the requests that are listed already.
+// compareSample compares the answers to a probe and to its variants. compared holds the requests that are already
+// listed.
 func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe, compared map[string]bool,
 	list bool) error {
 	before, after, err := c.trace(at, p)
 	if err != nil {
 		return err
 	}
-	c.findContests(at, before, after, c.requestOf(at, p))
+	c.findRouteConflicts(at, before, after, c.requestOf(at, p))
 	variants, complete, err := c.variants(at, p, before, after)
 	for i, v := range append([]explain.Probe{p}, variants...) {
 		if i > 0 && err == nil {
@@ -60,7 +61,7 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 			return err
 		}
 		request := c.requestOf(at, v)
-		was, is := c.before.passage(at.gateway, before, complete), c.after.passage(at.gateway, after, complete)
+		was, is := c.before.newTrace(at.gateway, before, complete), c.after.newTrace(at.gateway, after, complete)
 		c.findLosses(was, is, request)
 		if list && !compared[request.String()] {
 			compared[request.String()] = true
@@ -70,14 +71,15 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 	return nil
 }
 
-// listSample counts a request, and lists it if its answers differ. Where selectors differ, each path is listed.
-func (c *comparison) listSample(request plan.Request, path string, before, after passage) {
+// listSample counts a request, and lists it if its answers differ. If policy selectors treat the request differently,
+// each path is listed separately.
+func (c *comparison) listSample(request plan.Request, path string, before, after requestTrace) {
 	c.result.Counts.Compared++
 	if len(selectorDifferences(before, after)) == 0 {
 		path = ""
 	}
 	if settings, differs := differences(before, after); differs {
-		was, is := answersOf(before.Answer, after.Answer, request, settings)
+		was, is := displayAnswers(before.Answer, after.Answer, request, settings)
 		c.addDifference(request, path, 1, was, is, settings)
 	}
 }
@@ -90,11 +92,11 @@ func (c *comparison) trace(at port, p explain.Probe) (before, after explain.Answ
 }
 
 func (c *comparison) requestOf(at port, p explain.Probe) plan.Request {
-	return plan.Request{Gateway: c.name(at.gateway), Method: p.Method, URL: p.URL.String(), Header: p.Header}
+	return plan.Request{Gateway: c.gatewayName(at.gateway), Method: p.Method, URL: p.URL.String(), Header: p.Header}
 }
 
-// sample returns a probe for a match with its answer. It prefers one that no other match takes first.
-func (s side) sample(at place, m explain.Match) (first explain.Probe, answer explain.Answer, err error) {
+// sample returns a probe for a match, and the probe's answer. It prefers a probe that no other match takes first.
+func (s snapshot) sample(at virtualHost, m explain.Match) (first explain.Probe, answer explain.Answer, err error) {
 	for i, p := range probesFor(at, m.Route.GetMatch()) {
 		a, err := s.tracer.Trace(at.gateway, p)
 		if err != nil || a.Route == m.Name || m.Route == nil {
@@ -107,8 +109,8 @@ func (s side) sample(at place, m explain.Match) (first explain.Probe, answer exp
 	return first, answer, nil
 }
 
-// hostOf returns a host of a domain.
-func hostOf(domain string) string {
+// sampleHost returns a hostname that matches a domain, which may be a wildcard.
+func sampleHost(domain string) string {
 	if domain == "*" {
 		return "any.example"
 	}
@@ -125,9 +127,9 @@ func (p port) url(host string) *url.URL {
 
 func (p port) isHTTP() bool { return p.scheme == "http" || p.scheme == "https" }
 
-// probesFor returns requests that meet a match, which may be nil. They differ only in their methods.
-func probesFor(at place, m *routev3.RouteMatch) (out []explain.Probe) {
-	p := explain.Probe{URL: at.url(hostOf(at.domain))}
+// probesFor returns requests that satisfy a match, which may be nil. The requests differ only in their methods.
+func probesFor(at virtualHost, m *routev3.RouteMatch) (out []explain.Probe) {
+	p := explain.Probe{URL: at.url(sampleHost(at.domain))}
 	if !at.isHTTP() {
 		return []explain.Probe{p}
 	}
@@ -136,7 +138,7 @@ func probesFor(at place, m *routev3.RouteMatch) (out []explain.Probe) {
 		methods, p.Header = []string{"POST"}, []string{"content-type: application/grpc"}
 	}
 	for _, h := range m.GetHeaders() {
-		if value := valueFor(h.GetStringMatch()); h.Name == ":method" {
+		if value := sampleValue(h.GetStringMatch()); h.Name == ":method" {
 			methods = []string{value}
 		} else if !h.InvertMatch {
 			p.Header = append(p.Header, h.Name+": "+value)
@@ -144,9 +146,9 @@ func probesFor(at place, m *routev3.RouteMatch) (out []explain.Probe) {
 	}
 	var query []string
 	for _, q := range m.GetQueryParameters() {
-		query = append(query, q.Name+"="+valueFor(q.GetStringMatch()))
+		query = append(query, q.Name+"="+sampleValue(q.GetStringMatch()))
 	}
-	p.URL.RawPath, p.URL.RawQuery = pathFor(m), strings.Join(query, "&")
+	p.URL.RawPath, p.URL.RawQuery = samplePath(m), strings.Join(query, "&")
 	p.URL.Path, _ = url.PathUnescape(p.URL.RawPath)
 	p.URL.Path = cmp.Or(p.URL.Path, p.URL.RawPath)
 	for _, p.Method = range methods {
@@ -155,34 +157,36 @@ func probesFor(at place, m *routev3.RouteMatch) (out []explain.Probe) {
 	return out
 }
 
-// pathFor returns a path that meets a match. That of a prefix is longer than the prefix, which an exact match may take.
-func pathFor(m *routev3.RouteMatch) string {
+// samplePath returns a path that satisfies a match. For a prefix match it returns a longer path, because an exact match
+// may take the prefix itself.
+func samplePath(m *routev3.RouteMatch) string {
 	switch {
 	case m.GetPath() != "":
 		return m.GetPath()
 	case m.GetSafeRegex() != nil:
-		return "/" + strings.TrimPrefix(textFor(m.GetSafeRegex().Regex), "/")
+		return "/" + strings.TrimPrefix(sampleForRegexp(m.GetSafeRegex().Regex), "/")
 	}
 	return strings.TrimSuffix(m.GetPrefix()+m.GetPathSeparatedPrefix(), "/") + "/any"
 }
 
-func valueFor(m *matcherv3.StringMatcher) string {
+func sampleValue(m *matcherv3.StringMatcher) string {
 	if m.GetSafeRegex() != nil {
-		return textFor(m.GetSafeRegex().Regex)
+		return sampleForRegexp(m.GetSafeRegex().Regex)
 	}
 	return cmp.Or(m.GetExact(), m.GetPrefix(), "any")
 }
 
-// textFor returns a short text that a regular expression matches, unless assertions in it prevent that.
-func textFor(expression string) string {
+// sampleForRegexp returns a short string that a regular expression matches, unless assertions in the expression prevent
+// a match.
+func sampleForRegexp(expression string) string {
 	parsed, err := syntax.Parse(expression, syntax.Perl)
 	if err != nil {
 		return ""
 	}
-	return textOf(parsed)
+	return sampleForSyntax(parsed)
 }
 
-func textOf(e *syntax.Regexp) string {
+func sampleForSyntax(e *syntax.Regexp) string {
 	switch e.Op {
 	case syntax.OpLiteral:
 		if e.Flags&syntax.FoldCase != 0 {
@@ -192,23 +196,24 @@ func textOf(e *syntax.Regexp) string {
 	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
 		return "a"
 	case syntax.OpCharClass:
-		return memberOf(e.Rune)
+		return sampleFromClass(e.Rune)
 	case syntax.OpCapture, syntax.OpPlus, syntax.OpStar, syntax.OpAlternate:
-		return textOf(e.Sub[0])
+		return sampleForSyntax(e.Sub[0])
 	case syntax.OpRepeat:
-		return strings.Repeat(textOf(e.Sub[0]), e.Min)
+		return strings.Repeat(sampleForSyntax(e.Sub[0]), e.Min)
 	case syntax.OpConcat:
 		var b strings.Builder
 		for _, part := range e.Sub {
-			b.WriteString(textOf(part))
+			b.WriteString(sampleForSyntax(part))
 		}
 		return b.String()
 	}
 	return ""
 }
 
-// memberOf returns a character of a class, which consists of pairs of bounds. It prefers those that need no escape.
-func memberOf(class []rune) string {
+// sampleFromClass returns a character from a class, which is given as pairs of bounds. It prefers characters that need
+// no escaping in a URL.
+func sampleFromClass(class []rune) string {
 	for _, r := range "a0A-_/" {
 		for bounds := range slices.Chunk(class, 2) {
 			if bounds[0] <= r && r <= bounds[1] {

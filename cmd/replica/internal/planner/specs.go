@@ -10,16 +10,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// spec is what the record of a policy or a Gateway says about its spec.
+// spec is the spec of a policy, or the merged EnvoyFleets of a Gateway, as stored in the object's record.
 type spec struct {
 	version string // see record.Object.Version
 	text    string
-	leaves  leaves
-	access  policyv1.AccessPolicySpec // of an AccessPolicy
+	leaves  leafValues
+	access  policyv1.AccessPolicySpec // set only for an AccessPolicy
 }
 
-// specOf returns the spec of a policy, or the merged EnvoyFleets of a Gateway. It returns nil if no record has it.
-func (s side) specOf(k record.Key) *spec {
+// specOf returns the spec of a policy, or the merged EnvoyFleets of a Gateway. It returns nil if no record contains the
+// spec.
+func (s snapshot) specOf(k record.Key) *spec {
 	out, known := s.specs[k]
 	if known {
 		return out
@@ -53,24 +54,27 @@ func readPolicy(p *record.Policy) *spec {
 	return out
 }
 
-// guard is an enforced AccessPolicy on a passage.
-type guard struct {
+// enforcedPolicy is an AccessPolicy that is enforced on a traced request.
+type enforcedPolicy struct {
 	assemble.Applied
-	// spec is nil if it is too large for a record, or if the passage has another version than the policy's record.
+	// spec is nil if the spec is too large for a record, or if the request passes a different version of the policy
+	// than the version in the policy's own record.
 	*spec
 }
 
-// String names the policy as explain.Policy does.
-func (g guard) String() string { return g.Policy.Kind + " " + g.Policy.Namespace + "/" + g.Policy.Name }
+// String returns the policy's name in the same form as explain.Policy.String.
+func (g enforcedPolicy) String() string {
+	return g.Policy.Kind + " " + g.Policy.Namespace + "/" + g.Policy.Name
+}
 
-// guards returns the enforced AccessPolicies of an answer.
-func (s side) guards(gateway record.Key, a explain.Answer) (out []guard) {
+// enforcedPolicies returns the AccessPolicies that are enforced on the request that a describes.
+func (s snapshot) enforcedPolicies(gateway record.Key, a explain.Answer) (out []enforcedPolicy) {
 	for _, applied := range a.Enforced {
 		cluster := gateway.Cluster
 		if applied.Global {
 			cluster = s.home
 		}
-		g := guard{applied, s.specOf(applied.Key(cluster))}
+		g := enforcedPolicy{applied, s.specOf(applied.Key(cluster))}
 		if g.spec != nil && g.version != g.Policy.Version() {
 			g.spec = nil
 		}
@@ -79,10 +83,10 @@ func (s side) guards(gateway record.Key, a explain.Answer) (out []guard) {
 	return out
 }
 
-// traffic returns the leaves of the TrafficPolicies of an answer that are in effect. For a policy without a spec, each
-// field is one leaf.
-func (s side) traffic(gateway record.Key, a explain.Answer) leaves {
-	out := leaves{}
+// trafficLeaves returns the effective TrafficPolicy settings for the request that a describes. If a policy's spec is
+// unknown, each of its fields becomes a single opaqueLeaf.
+func (s snapshot) trafficLeaves(gateway record.Key, a explain.Answer) leafValues {
+	out := leafValues{}
 	for _, p := range a.Policies {
 		if p.Kind != record.TrafficPolicy {
 			continue
@@ -92,7 +96,7 @@ func (s side) traffic(gateway record.Key, a explain.Answer) leaves {
 			switch {
 			case setting.OverriddenBy != "":
 			case own == nil:
-				out[setting.Field] = described{p.String(), s.versionOf(gateway, p), setting.Value}
+				out[setting.Field] = opaqueLeaf{p.String(), s.versionOf(gateway, p), setting.Value}
 			default:
 				own.leaves.copyField(out, setting.Field)
 			}
@@ -101,14 +105,16 @@ func (s side) traffic(gateway record.Key, a explain.Answer) leaves {
 	return out
 }
 
-// copyField copies the leaves of one field.
-func (l leaves) copyField(into leaves, field string) {
+// copyField copies the leaves that belong to field from l to into.
+func (l leafValues) copyField(into leafValues, field string) {
 	for path, value := range l {
-		if isPartOf(path, field) {
+		if isWithinField(path, field) {
 			into[path] = value
 		}
 	}
 }
 
-// isPartOf reports whether a path is that of a field, or leads into it.
-func isPartOf(path, field string) bool { return path == field || strings.HasPrefix(path, field+".") }
+// isWithinField reports whether path names field itself or something nested in field.
+func isWithinField(path, field string) bool {
+	return path == field || strings.HasPrefix(path, field+".")
+}

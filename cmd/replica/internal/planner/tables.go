@@ -1,18 +1,19 @@
 package planner
 
-// Every changed leaf of a spec is a loss of protection, unless its row in this file says otherwise.
-// TestEveryLeafHasARow compares these tables with the CRDs.
+// A change to any leaf field of a spec counts as a loss of protection, unless the leaf's row in this file says
+// otherwise. TestEveryLeafHasARow compares the tables with the CRDs.
 
 var accessPolicyTable = newTable(
-	// These decide which requests pass the policy, so a request that no longer does loses all its checks.
-	rowOf(elsewhere, `
+	// These fields decide which requests the policy applies to. A request that the policy no longer applies to loses
+	// all of the policy's checks.
+	rowOf(checkedElsewhere, `
 		targetRefs[].group targetRefs[].kind targetRefs[].name targetRefs[].sectionName mode public
 		global.clusterSelector.matchExpressions[].key global.clusterSelector.matchExpressions[].operator
 		global.clusterSelector.matchExpressions[].values global.clusterSelector.matchLabels
 		global.gatewaySelector.matchExpressions[].key global.gatewaySelector.matchExpressions[].operator
 		global.gatewaySelector.matchExpressions[].values global.gatewaySelector.matchLabels`),
-	// See access.go and rules.go. A new leaf of a match must also be compared in covers.
-	rowOf(elsewhere, `
+	// access.go and rules.go compare these fields. A new leaf of a match must also be compared in the function covers.
+	rowOf(checkedElsewhere, `
 		addresses.allow addresses.deny satisfy claims[].anyOf claims[].name rules[].action rules[].match.addresses
 		rules[].match.claims[].anyOf rules[].match.claims[].name rules[].match.headers[].anyOf
 		rules[].match.headers[].contains rules[].match.headers[].name rules[].match.methods
@@ -20,33 +21,33 @@ var accessPolicyTable = newTable(
 		skipAuthentication[].claims[].anyOf skipAuthentication[].claims[].name skipAuthentication[].headers[].anyOf
 		skipAuthentication[].headers[].contains skipAuthentication[].headers[].name skipAuthentication[].methods
 		skipAuthentication[].paths[].exact skipAuthentication[].paths[].prefix`),
-	// A rate limit admits every client.
-	rowOf(harmless, `
+	// A rate limit is not access control: it admits every client.
+	rowOf(mayChange, `
 		rateLimits[].by.name rateLimits[].by.type rateLimits[].per rateLimits[].requests rateLimits[].scope
 		rateLimits[].match.addresses rateLimits[].match.claims[].anyOf rateLimits[].match.claims[].name
 		rateLimits[].match.headers[].anyOf rateLimits[].match.headers[].contains rateLimits[].match.headers[].name
 		rateLimits[].match.methods rateLimits[].match.paths[].exact rateLimits[].match.paths[].prefix`),
-	rowOf(harmless, `
+	rowOf(mayChange, `
 		global.emergency global.soakSeconds authentication.basic.realm authentication.forward.signIn.returnParameter
 		authentication.forward.signIn.url authentication.oidc.afterLogoutPath`),
-	rowOf(later, "global.until"),
-	// Backends trust these headers, which a client can set once the policy does not.
-	rowOf(more, `
+	rowOf(mayEndLater, "global.until"),
+	// Backends trust these headers. Once the policy stops setting one of them, a client can forge it.
+	rowOf(mayGrow, `
 		authentication.apiKey.clientHeader authentication.basic.userHeader authentication.forward.responseHeaders
 		authentication.jwt.claimHeaders[].claim authentication.jwt.claimHeaders[].header
 		authentication.oidc.claimHeaders[].claim authentication.oidc.claimHeaders[].header`),
-	rowOf(fewer, `
+	rowOf(mayShrink, `
 		authentication.apiKey.forwardCredentials authentication.basic.forwardCredentials
 		authentication.jwt.allowNoExpiry authentication.jwt.optional authentication.jwt.otherIssuers[].audiences
 		authentication.jwt.otherIssuers[].issuer authentication.jwt.otherIssuers[].keys.caConfigMapRef.key
 		authentication.jwt.otherIssuers[].keys.caConfigMapRef.name
 		authentication.jwt.otherIssuers[].keys.configMapRef.key
 		authentication.jwt.otherIssuers[].keys.configMapRef.name authentication.jwt.otherIssuers[].keys.url`),
-	rowOf(upward("true", "true", "false"), "authentication.jwt.forwardToken"),
-	rowOf(upward("Ignore", "Ignore", "Match"), "absentClaims"),
-	rowOf(narrower, "authentication.jwt.audiences"),
-	rowOf(briefer("24h"), "authentication.oidc.sessionLifetime"),
-	rowOf(fixed, `
+	rowOf(mayIncrease("true", "true", "false"), "authentication.jwt.forwardToken"),
+	rowOf(mayIncrease("Ignore", "Ignore", "Match"), "absentClaims"),
+	rowOf(mayNarrow, "authentication.jwt.audiences"),
+	rowOf(mayShorten("24h"), "authentication.oidc.sessionLifetime"),
+	rowOf(mustNotChange, `
 		authentication.apiKey.from[].cookie authentication.apiKey.from[].header authentication.apiKey.from[].query
 		authentication.apiKey.secretRef.name authentication.basic.secretRef.key authentication.basic.secretRef.name
 		authentication.forward.backendRef.group authentication.forward.backendRef.kind
@@ -63,13 +64,13 @@ var accessPolicyTable = newTable(
 )
 
 var trafficPolicyTable = newTable(
-	// The leaves of the policies that a request passes are compared, whichever policy has them.
-	rowOf(elsewhere, "targetRefs[].group targetRefs[].kind targetRefs[].name targetRefs[].sectionName"),
-	// No check sees what an upgraded connection carries.
-	rowOf(fewer, "upgrades"),
-	rowOf(fixed, "unverifiedTLS unverifiedTLS.serverName"),
-	// Like a rate limit, a limit of size or load admits every client.
-	rowOf(harmless, `
+	// The planner compares the settings that apply to each request, no matter which policy they come from.
+	rowOf(checkedElsewhere, "targetRefs[].group targetRefs[].kind targetRefs[].name targetRefs[].sectionName"),
+	// No access check sees the traffic inside an upgraded connection.
+	rowOf(mayShrink, "upgrades"),
+	rowOf(mustNotChange, "unverifiedTLS unverifiedTLS.serverName"),
+	// Like a rate limit, a size or load limit is not access control: it admits every client.
+	rowOf(mayChange, `
 		circuitBreaker.maxConnections circuitBreaker.maxPendingRequests circuitBreaker.maxRequests
 		circuitBreaker.maxRetries compression connectTimeout connectionIdleTimeout errorPages[].body
 		errorPages[].codes errorPages[].configMapRef.key errorPages[].configMapRef.name errorPages[].contentType
@@ -83,40 +84,40 @@ var trafficPolicyTable = newTable(
 
 // routeFilterTable is applied to compiled routes, so it covers the CORS filter of the Gateway API too.
 var routeFilterTable = newTable(
-	// These count only where browsers may send credentials: see corsLeaves.
-	rowOf(fewer, "cors.allowCredentials cors.allowHeaders cors.allowMethods cors.allowOrigins cors.exposeHeaders"),
-	// See lostRequirements.
-	rowOf(elsewhere, "directResponse.status"),
-	// A rewrite is a part of routing, like the choice of a backend.
-	rowOf(harmless, `
+	// These fields count only if browsers may send credentials. See corsLeaves.
+	rowOf(mayShrink, "cors.allowCredentials cors.allowHeaders cors.allowMethods cors.allowOrigins cors.exposeHeaders"),
+	// lostRequirements compares this field.
+	rowOf(checkedElsewhere, "directResponse.status"),
+	// A rewrite is a routing decision, like the choice of a backend, and protects nothing.
+	rowOf(mayChange, `
 		cors.maxAge directResponse.body directResponse.configMapRef.key directResponse.configMapRef.name
 		directResponse.contentType regexRewrite.pattern regexRewrite.replacement`),
 )
 
-// clientAddressRow has the leaves of an EnvoyFleet that decide what a client's address is.
-var clientAddressRow = rowOf(elsewhere, `
+// clientAddressRow lists the EnvoyFleet fields that determine how Envoy finds a client's address.
+var clientAddressRow = rowOf(checkedElsewhere, `
 	clientIPDetection.xForwardedFor.numTrustedHops clientIPDetection.xForwardedFor.trustedCIDRs
 	http3.bypassProxies proxyProtocol proxyProtocol.optional service.externalTrafficPolicy`)
 
 var envoyFleetTable = newTable(
-	// These are a loss for the requests whose addresses are checked: see lostClientAddress.
+	// A change to these fields is a loss only for requests whose client address is checked. See lostClientAddress.
 	clientAddressRow,
-	rowOf(upward("AllHeaders", "AllHeaders", "Address"), "clientIPDetection.trust"),
-	rowOf(upward("UnescapeAndRedirect", "KeepUnchanged", "UnescapeAndForward", "UnescapeAndRedirect", "RejectRequest"),
-		"path.escapedSlashesAction"),
-	rowOf(upward("DropHeader", "Allow", "DropHeader", "RejectRequest"), "headers.withUnderscoresAction"),
-	rowOf(upward("1.2", "1.0", "1.1", "1.2", "1.3"), "tls.minVersion"),
-	rowOf(upward("1.3", "1.2", "1.3"), "tls.maxVersion"),
-	rowOf(upward("Refuse", "Allow", "Refuse"), "unverifiedBackendTLS"),
-	rowOf(upward("Off", "On", "Off"), "admin"),
-	rowOf(upward("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
-	rowOf(shorter, "tls.cipherSuites tls.ecdhCurves"),
-	rowOf(fewer, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
-	// Without it, backends get the X-Real-IP of a client.
-	rowOf(more, "headers.setForwarded"),
-	// These may be what keeps a load balancer private.
-	rowOf(fixed, "service.annotations service.loadBalancerClass"),
-	rowOf(harmless, `
+	rowOf(mayIncrease("AllHeaders", "AllHeaders", "Address"), "clientIPDetection.trust"),
+	rowOf(mayIncrease("UnescapeAndRedirect", "KeepUnchanged", "UnescapeAndForward", "UnescapeAndRedirect",
+		"RejectRequest"), "path.escapedSlashesAction"),
+	rowOf(mayIncrease("DropHeader", "Allow", "DropHeader", "RejectRequest"), "headers.withUnderscoresAction"),
+	rowOf(mayIncrease("1.2", "1.0", "1.1", "1.2", "1.3"), "tls.minVersion"),
+	rowOf(mayIncrease("1.3", "1.2", "1.3"), "tls.maxVersion"),
+	rowOf(mayIncrease("Refuse", "Allow", "Refuse"), "unverifiedBackendTLS"),
+	rowOf(mayIncrease("Off", "On", "Off"), "admin"),
+	rowOf(mayIncrease("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
+	rowOf(mayShrinkNotEmpty, "tls.cipherSuites tls.ecdhCurves"),
+	rowOf(mayShrink, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
+	// Without this setting, backends receive the X-Real-IP header that the client sent.
+	rowOf(mayGrow, "headers.setForwarded"),
+	// A load balancer may be private only because of these fields.
+	rowOf(mustNotChange, "service.annotations service.loadBalancerClass"),
+	rowOf(mayChange, `
 		accessLog.collector accessLog.fields accessLog.format accessLog.type autoscaling.maxReplicas
 		autoscaling.minReplicas autoscaling.targetCPUUtilization clientTimeouts.idle clientTimeouts.maxConnectionAge
 		clientTimeouts.request clientTimeouts.requestHeaders clientTimeouts.streamIdle concurrency connectionLimit

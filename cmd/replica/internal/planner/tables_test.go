@@ -33,7 +33,7 @@ func (s schema) paths(path string) (leaves, objects []string) {
 
 // TestEveryLeafHasARow makes whoever adds a field to one of our kinds say whether its change can open a route.
 func TestEveryLeafHasARow(t *testing.T) {
-	tables := map[string]*table{"AccessPolicy": accessPolicyTable, "TrafficPolicy": trafficPolicyTable,
+	tables := map[string]*ruleTable{"AccessPolicy": accessPolicyTable, "TrafficPolicy": trafficPolicyTable,
 		"RouteFilter": routeFilterTable, "EnvoyFleet": envoyFleetTable}
 	files, _ := filepath.Glob("../../../../deploy/crds/fleetgate.io_*.yaml")
 	if len(files) != len(tables) {
@@ -62,7 +62,7 @@ func TestEveryLeafHasARow(t *testing.T) {
 	}
 }
 
-func checkRows(t *testing.T, kind string, of *table, spec schema) {
+func checkRows(t *testing.T, kind string, of *ruleTable, spec schema) {
 	leaves, objects := spec.paths("")
 	rows, lists := map[string]bool{}, map[string]int{}
 	for i, r := range of.rows {
@@ -90,7 +90,7 @@ func TestLeafWithoutARowIsALoss(t *testing.T) {
 		`{"authentication": {"jwt": {"new": {"a": 1}}}}`, `{"new": false}`}
 	for _, was := range specs {
 		for _, now := range specs {
-			lost := accessPolicyTable.lost("", accessPolicyTable.read([]byte(was)), accessPolicyTable.read([]byte(now)))
+			lost := accessPolicyTable.describeLosses("", accessPolicyTable.read([]byte(was)), accessPolicyTable.read([]byte(now)))
 			if (len(lost) > 0) != (was != now) {
 				t.Errorf("%s becomes %s, which loses %q", was, now, lost)
 			}

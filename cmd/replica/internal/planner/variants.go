@@ -9,21 +9,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// The policies of a match may tell its requests apart. So its sample gets variants with their paths, methods and
-// headers.
+// The policies on a route match may treat the requests of that match differently. The planner therefore derives
+// variants from the match's sample request, using the paths, methods and headers that the policies name.
 
 const (
-	maxVariants    = 2_000   // of one sample
-	maxAllVariants = 100_000 // of one plan
+	maxVariants     = 2_000   // limit for one sample request
+	maxPlanVariants = 100_000 // limit for a whole plan
 )
 
-// variants returns all combinations of what the selectors of two answers ask of a probe, as far as their paths lead to
-// the same match. If these are too many, complete is false, and each selector gets only requests of its own.
-// It is false too if no variant stands for some requests of a selector.
+// variants returns variants of the probe p: every combination of the paths, methods and headers that the selectors of
+// before and after name. It leaves out paths that lead to a different route match. If there are too many combinations,
+// variants returns separate requests for each selector, and complete is false. complete is also false if no variant
+// represents some of the requests that a selector selects.
 func (c *comparison) variants(at port, p explain.Probe, before, after explain.Answer) (out []explain.Probe,
 	complete bool, _ error) {
 	selectors := slices.Concat(before.Selectors, after.Selectors)
-	if len(selectors) == 0 || c.varied > maxAllVariants {
+	if len(selectors) == 0 || c.variantCount > maxPlanVariants {
 		return nil, len(selectors) == 0, nil
 	}
 	out, missed := []explain.Probe{p}, false
@@ -32,28 +33,29 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 		if err != nil {
 			return nil, false, err
 		}
-		c.varied++
+		c.variantCount++
 		if was.Route == before.Route || is.Route == after.Route {
 			out = append(out, withPath(p, path))
 		} else if maySelect(before, path) || maySelect(after, path) {
 			missed = true
 		}
 	}
-	out = multiply(out, methodsOf(selectors), withMethod)
+	out = addVariants(out, methodsOf(selectors), withMethod)
 	headers := headersOf(selectors)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
-		out = multiply(out, headers[name], withHeader)
+		out = addVariants(out, headers[name], withHeader)
 	}
 	complete = len(out) <= maxVariants
 	if !complete {
-		out = ownVariants(p, selectors)
+		out = selectorVariants(p, selectors)
 	}
-	c.varied += len(out)
+	c.variantCount += len(out)
 	return out, complete && !missed, nil
 }
 
-// maySelect reports whether a selector may select requests of an answer's match, although its sample path does not
-// lead there: the match is an expression, or has another case.
+// maySelect reports whether a selector with this path may select requests of a's route match, even though the path
+// itself does not lead to that match. That is possible if the match is a regular expression, or differs from path in
+// letter case.
 func maySelect(a explain.Answer, path string) bool {
 	m := a.Taken.GetMatch()
 	own := m.GetPathSeparatedPrefix() + m.GetPrefix() + m.GetPath()
@@ -61,8 +63,9 @@ func maySelect(a explain.Answer, path string) bool {
 		!strings.HasPrefix(path, own) && strings.HasPrefix(strings.ToLower(path), strings.ToLower(own))
 }
 
-// multiply adds a variant of each probe for each value. It stops once there are more than maxVariants.
-func multiply(probes []explain.Probe, values []string, with func(explain.Probe, string) explain.Probe) []explain.Probe {
+// addVariants appends a variant of each probe for each value. It stops once there are more than maxVariants probes.
+func addVariants(probes []explain.Probe, values []string,
+	with func(explain.Probe, string) explain.Probe) []explain.Probe {
 	for _, p := range probes {
 		for i := 0; i < len(values) && len(probes) <= maxVariants; i++ {
 			probes = append(probes, with(p, values[i]))
@@ -71,15 +74,16 @@ func multiply(probes []explain.Probe, values []string, with func(explain.Probe, 
 	return probes
 }
 
-// ownVariants returns a variant of a probe for each path of each selector, which meets that selector.
-func ownVariants(base explain.Probe, selectors []explain.Selector) (out []explain.Probe) {
+// selectorVariants returns variants of base that each satisfy one selector, including one for each path of the
+// selector.
+func selectorVariants(base explain.Probe, selectors []explain.Selector) (out []explain.Probe) {
 	for _, s := range selectors {
 		p := base
 		if len(s.Methods) > 0 {
 			p.Method = s.Methods[0]
 		}
 		for _, h := range s.Headers {
-			p = withHeader(p, h.Name+": "+append(valuesMeeting(s, h.Name), "any")[0])
+			p = withHeader(p, h.Name+": "+append(matchingValues(s, h.Name), "any")[0])
 		}
 		out = append(out, p)
 		for _, path := range pathsOf([]explain.Selector{s}) {
@@ -98,13 +102,13 @@ func pathsOf(selectors []explain.Selector) (out []string) {
 	return distinct(out)
 }
 
-// methodsOf returns the methods that selectors tell apart, and one that none of them names.
+// methodsOf returns the HTTP methods that the selectors name, plus one method that no selector names.
 func methodsOf(selectors []explain.Selector) (out []string) {
 	for _, s := range selectors {
 		out = append(out, s.Methods...)
 	}
 	if slices.Contains(out, "GET") {
-		out = append(out, "HEAD") // what denies GET denies it too
+		out = append(out, "HEAD") // A rule that denies GET also denies HEAD.
 	}
 	for _, other := range []string{"GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "PROPFIND"} {
 		if len(out) > 0 && !slices.Contains(out, other) {
@@ -114,7 +118,8 @@ func methodsOf(selectors []explain.Selector) (out []string) {
 	return distinct(out)
 }
 
-// headersOf returns by name the lines that selectors tell apart, and one with a value that they do not name.
+// headersOf returns, by header name, the header lines that the selectors distinguish, plus one line with a value that
+// no selector names.
 func headersOf(selectors []explain.Selector) map[string][]string {
 	out := map[string][]string{}
 	for _, s := range selectors {
@@ -130,7 +135,7 @@ func headersOf(selectors []explain.Selector) map[string][]string {
 	return out
 }
 
-// valuesOfHeader returns the values of one header that selectors tell apart.
+// valuesOfHeader returns the values of the named header that the selectors distinguish.
 func valuesOfHeader(selectors []explain.Selector, name string) []string {
 	var out, texts, allowed, refused []string
 	for _, s := range selectors {
@@ -140,38 +145,40 @@ func valuesOfHeader(selectors []explain.Selector, name string) []string {
 			}
 		}
 		if s.Allows {
-			allowed = append(allowed, valuesMeeting(s, name)...)
+			allowed = append(allowed, matchingValues(s, name)...)
 		} else {
-			refused = append(refused, valuesMeeting(s, name)...)
+			refused = append(refused, matchingValues(s, name)...)
 		}
 	}
 	if len(texts) == 0 {
 		return distinct(append(out, "any"))
 	}
 	for _, text := range texts {
-		out = append(out, "("+text+")") // This tells a part of a value from a whole one.
+		out = append(out, "("+text+")") // This value distinguishes a substring match from an exact match.
 	}
-	// One value may contain both a text that is allowed and one that is refused.
-	both := joinEach(distinct(allowed), distinct(refused))
+	// A single value may contain both an allowed and a denied substring.
+	both := joinPairs(distinct(allowed), distinct(refused))
 	return distinct(slices.Concat(out, allowed, refused, both, []string{valueWithout(texts)}))
 }
 
-// valuesMeeting returns values of a header that have something of each condition of a selector on it.
-func valuesMeeting(s explain.Selector, name string) (out []string) {
+// matchingValues returns values for the named header. Each value combines one text from every condition that the
+// selector s places on the header.
+func matchingValues(s explain.Selector, name string) (out []string) {
 	for _, h := range s.Headers {
 		switch values := valuesIn(h); {
 		case h.Name != name || len(values) == 0:
 		case out == nil:
 			out = values
 		default:
-			out = joinEach(out, values)
+			out = joinPairs(out, values)
 		}
 	}
 	return out
 }
 
-// joinEach returns a list with commas for each pair of values. It stops once there are more than maxVariants.
-func joinEach(first, second []string) (out []string) {
+// joinPairs returns "a, b" for each a in first and each b in second. It stops once there are more than maxVariants
+// results.
+func joinPairs(first, second []string) (out []string) {
 	for _, a := range first {
 		for i := 0; i < len(second) && len(out) <= maxVariants; i++ {
 			out = append(out, a+", "+second[i])
@@ -180,7 +187,7 @@ func joinEach(first, second []string) (out []string) {
 	return out
 }
 
-// valueWithout returns a value that contains none of some texts, in any case.
+// valueWithout returns a header value that contains none of the texts, ignoring case.
 func valueWithout(texts []string) string {
 	if !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains("any", strings.ToLower(text)) }) {
 		return "any"
@@ -193,7 +200,7 @@ func distinct(values []string) []string { return slices.Compact(slices.Sorted(sl
 func withPath(p explain.Probe, path string) explain.Probe {
 	target := *p.URL
 	target.RawPath = path
-	target.Path, _ = url.PathUnescape(path) // the compiler has checked it
+	target.Path, _ = url.PathUnescape(path) // The compiler has already validated the path.
 	p.URL = &target
 	return p
 }
@@ -203,7 +210,7 @@ func withMethod(p explain.Probe, method string) explain.Probe {
 	return p
 }
 
-// withHeader replaces the header that a line names.
+// withHeader returns p with the given "name: value" line, which replaces any header of the same name.
 func withHeader(p explain.Probe, line string) explain.Probe {
 	name, _, _ := strings.Cut(line, ":")
 	p.Header = append(slices.DeleteFunc(slices.Clone(p.Header), func(other string) bool {

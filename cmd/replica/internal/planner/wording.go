@@ -12,40 +12,42 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The live records may have the words of an earlier release, and the records of a plan have those of this release. So
-// two texts that differ count only if the specs or the other facts behind them differ too.
+// The live records may contain messages worded by an earlier release, while the records of a plan use this release's
+// wording. Two different texts therefore count as a change only if the underlying specs or other facts differ too.
 
-// sameSpecs reports whether the policies of two passages are known to specify the same for a field.
-func sameSpecs(a, b passage, field string) bool {
-	was, now := a.specified(field), b.specified(field)
+// sameSpecs reports whether the policies of two request traces are known to specify the same value for field.
+func sameSpecs(a, b requestTrace, field string) bool {
+	was, now := a.fieldSpecs(field), b.fieldSpecs(field)
 	return !slices.Contains(was, "") && slices.Equal(was, now)
 }
 
-// specified returns what each policy with a field in effect specifies for that field, "" = unknown.
-func (p passage) specified(field string) (out []string) {
+// fieldSpecs returns the specified value of field for each policy whose setting of that field is in effect. An empty
+// string means that the value is unknown.
+func (p requestTrace) fieldSpecs(field string) (out []string) {
 	for _, policy := range p.Policies {
 		for _, s := range settingsInEffect(policy) {
 			if s.Field == field {
-				out = append(out, p.specifiedBy(policy, field))
+				out = append(out, p.fieldSpec(policy, field))
 			}
 		}
 	}
 	return out
 }
 
-// specifiedBy returns the leaves of a policy that a setting describes. Without the spec, the policy's version stands
-// for them.
-func (p passage) specifiedBy(policy explain.Policy, field string) string {
-	own, version := p.side.specOf(keyOfPolicy(p.gateway, policy)), p.side.versionOf(p.gateway, policy)
-	if at := slices.IndexFunc(p.guards, func(g guard) bool { return g.String() == policy.String() }); at >= 0 {
+// fieldSpec returns, as text, the leaves of a policy's spec that belong to field. If the spec is unavailable, it
+// returns the policy's name and version instead. It returns "" if the version is unknown too.
+func (p requestTrace) fieldSpec(policy explain.Policy, field string) string {
+	own, version := p.snapshot.specOf(keyOfPolicy(p.gateway, policy)), p.snapshot.versionOf(p.gateway, policy)
+	if at := slices.IndexFunc(p.guards, func(g enforcedPolicy) bool { return g.String() == policy.String() }); at >= 0 {
 		own, version = p.guards[at].spec, p.guards[at].Policy.Version()
 	}
 	if version == "" {
 		return ""
 	}
-	// A setting may be named after a value, as claims.NAME is. It then describes the enclosing field.
+	// A setting's name may end in a user-supplied value, as in claims.NAME. The setting then describes the enclosing
+	// field.
 	for path := field; own != nil && own.version == version && path != ""; {
-		part := leaves{}
+		part := leafValues{}
 		own.leaves.copyField(part, path)
 		if len(part) > 0 {
 			return textOfLeaf(part)
@@ -60,9 +62,9 @@ func keyOfPolicy(gateway record.Key, p explain.Policy) record.Key {
 	return record.Attached{Policy: policy}.Key(gateway.Cluster)
 }
 
-// versionOf returns the version of a policy that is compiled into its target, "" = unknown. For the policy of a
-// backend, it returns the version in the policy's own record.
-func (s side) versionOf(gateway record.Key, p explain.Policy) string {
+// versionOf returns the version of a policy that is compiled into the policy's target, or "" if it is unknown. For a
+// backend's policy, it returns the version in the policy's own record.
+func (s snapshot) versionOf(gateway record.Key, p explain.Policy) string {
 	owner := record.Key{Cluster: gateway.Cluster, Namespace: p.Owner.Namespace, Kind: record.KindRoute,
 		Name: record.Join(p.Owner.Kind, p.Owner.Name)}
 	switch p.Owner.Kind {
@@ -84,27 +86,28 @@ func (s side) versionOf(gateway record.Key, p explain.Policy) string {
 	return ""
 }
 
-// described is the leaf that stands for a field of a policy whose spec is unknown.
-type described struct {
-	policy, version string // "" = the version is unknown
+// opaqueLeaf represents a whole field of a policy whose spec is unknown.
+type opaqueLeaf struct {
+	policy, version string // version is empty if it is unknown
 	text            string
 }
 
-func (d described) same(other described) bool {
+func (d opaqueLeaf) equal(other opaqueLeaf) bool {
 	return d.text == other.text || d.version != "" && d.policy == other.policy && d.version == other.version
 }
 
-// refusedAlready reports whether an object that the change leaves alone has a refusal today, in any words.
-func (c *comparison) refusedAlready(k record.Key, r statusview.Refusal, old []statusview.Refusal) bool {
+// wasAlreadyRefused reports whether the refusal r of the object k already exists in old. A refusal that differs only in
+// its wording counts too, unless the change may add a problem to the object.
+func (c *comparison) wasAlreadyRefused(k record.Key, r statusview.Refusal, old []statusview.Refusal) bool {
 	alike := func(o statusview.Refusal) bool {
 		return o.Part == r.Part && o.Reason == r.Reason &&
 			(o.Code == "" || r.Code == "" || o.Code == r.Code && o.Cause == r.Cause)
 	}
-	return slices.Contains(old, r) || slices.ContainsFunc(old, alike) && !c.gainsProblem(k)
+	return slices.Contains(old, r) || slices.ContainsFunc(old, alike) && !c.mayGainProblem(k)
 }
 
-// gainsProblem reports whether the change may add a problem to a record.
-func (c *comparison) gainsProblem(k record.Key) bool {
+// mayGainProblem reports whether the change may add a problem to a record.
+func (c *comparison) mayGainProblem(k record.Key) bool {
 	before, _ := c.before.InEffect("", k)
 	after, _ := c.after.InEffect("", k)
 	was, errBefore := record.Marshal(before.Value)

@@ -11,22 +11,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Change names an entry of the history.
+// Change identifies one change in the history by its log index and its record.
 type Change struct {
 	Index uint64
 	Key   record.Key
 }
 
-// progress is the state of a batch, which all its changes share.
-type progress struct {
+// batchProgress is the rollout state of a batch. All changes in the batch share it.
+type batchProgress struct {
 	api.Liveness
-	rejecting map[string]uint64 // fleets with a proxy that rejects something, and the index of the batch there
+	// rejectingFleets maps each fleet with a proxy that rejects some configuration to the batch's index in that fleet.
+	rejectingFleets map[string]uint64
 }
 
-// Liveness returns whether and when the proxies ran each of some changes, which this replica has assembled.
+// Liveness returns, for each change, whether and when it became live on the proxies. This replica must already have
+// assembled the changes.
 func (t *Tracker) Liveness(changes []Change) []api.Liveness {
 	out := make([]api.Liveness, len(changes))
-	known := map[*batch]progress{}
+	known := map[*batch]batchProgress{}
 	for i, c := range changes {
 		e, final := t.lookUp(c)
 		if e == nil {
@@ -43,20 +45,21 @@ func (t *Tracker) Liveness(changes []Change) []api.Liveness {
 	return out
 }
 
-// lookUp returns the entry of a change or, if the state of the proxies does not matter, its liveness.
+// lookUp returns the entry that contains a change. If the change's liveness does not depend on the state of the
+// proxies, lookUp returns nil and that liveness instead.
 func (t *Tracker) lookUp(c Change) (*entry, api.Liveness) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	e := find(t.entries, c.Index)
+	e := findEntry(t.entries, c.Index)
 	switch {
-	case t.began.IsZero():
-		return nil, Unknown("the group is changing its leader")
+	case t.termStart.IsZero():
+		return nil, UnknownLiveness("the group is changing its leader")
 	case e == nil && len(t.entries) == maxEntries && c.Index < t.entries[0].index:
-		return nil, Unknown("it is older than the changes that the leader remembers")
+		return nil, UnknownLiveness("it is older than the changes that the leader remembers")
 	case e == nil:
-		return nil, Unknown("the leader knows only the changes since it took over, at " +
-			t.began.UTC().Format(time.RFC3339))
-	case slices.Contains(e.globals, c.Key):
+		return nil, UnknownLiveness("the leader knows only the changes since it took over, at " +
+			t.termStart.UTC().Format(time.RFC3339))
+	case slices.Contains(e.globalPolicies, c.Key):
 		return nil, api.Liveness{State: api.ChangeGlobal}
 	}
 	if reason, rejected := e.rejected[c.Key]; rejected {
@@ -65,11 +68,11 @@ func (t *Tracker) lookUp(c Change) (*entry, api.Liveness) {
 	return e, api.Liveness{}
 }
 
-func (t *Tracker) progressOf(b *batch) progress {
+func (t *Tracker) progressOf(b *batch) batchProgress {
 	t.mu.Lock()
-	fleets, waiting, live := maps.Clone(b.fleets), b.waiting > 0, b.live
+	fleets, waiting, live := maps.Clone(b.fleets), b.pendingFleets > 0, b.liveAt
 	t.mu.Unlock()
-	p := progress{rejecting: map[string]uint64{}}
+	p := batchProgress{rejectingFleets: map[string]uint64{}}
 	for fleet, to := range fleets {
 		c := status.Convergence{Acked: to.proxies, Counted: to.proxies}
 		if !to.acked {
@@ -78,7 +81,7 @@ func (t *Tracker) progressOf(b *batch) progress {
 		p.Proxies.Good += c.Acked
 		p.Proxies.Total += c.Counted
 		if _, rejects := t.cfg.Fleets.AckedIndex(fleet); rejects {
-			p.rejecting[fleet] = to.index
+			p.rejectingFleets[fleet] = to.index
 		}
 	}
 	switch {
@@ -94,9 +97,10 @@ func (t *Tracker) progressOf(b *batch) progress {
 	return p
 }
 
-func (t *Tracker) livenessOf(c Change, e *entry, p progress) api.Liveness {
-	for fleet, index := range p.rejecting { // too few proxies for a pin may reject it
-		if why := t.cfg.Fleets.Converged(fleet, index, c.Key).Rejected; why != "" && t.cfg.Modified(c.Key) == c.Index {
+func (t *Tracker) livenessOf(c Change, e *entry, p batchProgress) api.Liveness {
+	// Proxies may reject the change even if they are too few to cause a pin.
+	for fleet, index := range p.rejectingFleets {
+		if why := t.cfg.Fleets.Converged(fleet, index, c.Key).Rejected; why != "" && t.cfg.ModifiedIndex(c.Key) == c.Index {
 			return api.Liveness{State: api.ChangeRejected, Reason: why}
 		}
 	}
@@ -111,5 +115,7 @@ func (t *Tracker) livenessOf(c Change, e *entry, p progress) api.Liveness {
 	return out
 }
 
-// Unknown returns the liveness of a change of which nothing is known.
-func Unknown(why string) api.Liveness { return api.Liveness{State: api.ChangeUnknown, Reason: why} }
+// UnknownLiveness returns the liveness of a change whose state is unknown for the given reason.
+func UnknownLiveness(why string) api.Liveness {
+	return api.Liveness{State: api.ChangeUnknown, Reason: why}
+}

@@ -1,7 +1,8 @@
 // Package propagation follows each change from its member cluster to the ACK of the last proxy.
 //
-// Only the leader has the reports of all proxies, so only its Tracker runs. It keeps what it learns in memory: storing
-// it would double the entries of the log. After a restart or a change of leader, earlier changes are unknown.
+// Only the leader has the reports of all proxies, so only the leader's Tracker runs. The Tracker keeps its results in
+// memory, because storing them would double the number of log entries. After a restart or a change of leader, the state
+// of earlier changes is unknown.
 package propagation
 
 import (
@@ -19,13 +20,15 @@ import (
 )
 
 const (
-	// maxEntries is how many log entries are remembered: more than the history holds of edits of routes.
+	// maxEntries is the number of log entries that a Tracker remembers. It exceeds the number of route edits that the
+	// history holds.
 	maxEntries = 20_000
-	// recheckInterval is how often all waits are checked, since a proxy that stops counting sends no report.
+	// recheckInterval is how often all pending ACKs are checked. Polling is needed because a proxy sends no report when
+	// it stops counting towards its fleet.
 	recheckInterval = time.Second
 )
 
-// Fleets tells how far proxies are; see status.StateReader.
+// Fleets reports which indexes the proxies of a fleet have ACKed. See status.StateReader.
 type Fleets interface {
 	AckedIndex(fleet string) (index uint64, rejects bool)
 	Converged(fleet string, index uint64, part record.Key) status.Convergence
@@ -34,8 +37,8 @@ type Fleets interface {
 // Config connects a Tracker to its replica.
 type Config struct {
 	Fleets Fleets
-	// Modified returns the index of a record's newest content, 0 = there is no such record.
-	Modified func(record.Key) uint64
+	// ModifiedIndex returns the index of a record's newest content, or 0 if the record does not exist.
+	ModifiedIndex func(record.Key) uint64
 	// Observe is called with the stages of each log entry that all proxies have ACKed.
 	Observe func([]api.Stage)
 }
@@ -45,77 +48,80 @@ type Tracker struct {
 	cfg  Config
 	wake chan struct{}
 
-	// mu is never held during a call of cfg.Fleets, which waits for the step that calls Assembled.
-	mu       sync.Mutex
-	began    time.Time         // of this term as leader; zero = this replica does not lead
-	entries  []*entry          // by index
-	waits    map[string][]wait // by fleet, the oldest first; no list is empty
-	reported map[string]bool   // fleets with waits whose proxies have reported since they were checked
+	// mu is never held during a call to cfg.Fleets, because that call waits for the pipeline step that calls Assembled.
+	mu          sync.Mutex
+	termStart   time.Time               // start of this term as leader; zero if this replica is not the leader
+	entries     []*entry                // sorted by index
+	pendingAcks map[string][]pendingAck // by fleet, oldest first; no list is empty
+	// fleetsToCheck holds the fleets with pending ACKs whose proxies have reported since the last check.
+	fleetsToCheck map[string]bool
 }
 
-// wait is an index that the proxies of a fleet have to ACK.
-type wait struct {
+// pendingAck is an index that the proxies of a fleet have yet to ACK.
+type pendingAck struct {
 	index uint64
 	since time.Time
-	batch *batch // nil = no entry of the history depends on it
+	batch *batch // nil if no history entry depends on this ACK
 }
 
-// New returns a Tracker that ignores everything until Begin is called.
+// New returns a Tracker that ignores all calls until BeginTerm is called.
 func New(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, wake: make(chan struct{}, 1), waits: map[string][]wait{}, reported: map[string]bool{}}
+	return &Tracker{cfg: cfg, wake: make(chan struct{}, 1), pendingAcks: map[string][]pendingAck{},
+		fleetsToCheck: map[string]bool{}}
 }
 
-// Begin starts a term as leader. lastChanges returns the index of each fleet's last change, so that a proxy which
-// already lags is noticed.
-func (t *Tracker) Begin(lastChanges func() map[string]uint64) {
+// BeginTerm starts tracking when this replica becomes the leader. lastChanges returns the index of each fleet's last
+// change, so that the Tracker notices proxies that already lag.
+func (t *Tracker) BeginTerm(lastChanges func() map[string]uint64) {
 	now := time.Now()
 	t.mu.Lock()
-	t.began = now
+	t.termStart = now
 	t.mu.Unlock()
-	fleets := lastChanges() // after began is set, so that no step falls in between
+	fleets := lastChanges() // This runs after termStart is set, so that no step is missed in between.
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for fleet, index := range fleets {
-		if len(t.waits[fleet]) == 0 {
-			t.waits[fleet] = []wait{{index: index, since: now}}
+		if len(t.pendingAcks[fleet]) == 0 {
+			t.pendingAcks[fleet] = []pendingAck{{index: index, since: now}}
 		}
 	}
 }
 
-// End forgets everything, after Run has returned.
-func (t *Tracker) End() {
+// EndTerm clears the Tracker's state. It must be called after Run has returned.
+func (t *Tracker) EndTerm() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.began, t.entries = time.Time{}, nil
-	clear(t.waits)
-	clear(t.reported)
+	t.termStart, t.entries = time.Time{}, nil
+	clear(t.pendingAcks)
+	clear(t.fleetsToCheck)
 }
 
-// Reported signals that a proxy of a fleet has reported. It does not block.
-func (t *Tracker) Reported(fleet string) {
+// NotifyReport tells the Tracker that a proxy of the fleet has sent a report. It does not block.
+func (t *Tracker) NotifyReport(fleet string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.noteReport(fleet)
+	t.scheduleCheck(fleet)
 }
 
-// noteReport has a fleet checked soon. The caller holds mu.
-func (t *Tracker) noteReport(fleet string) {
-	if len(t.waits[fleet]) == 0 {
+// scheduleCheck wakes Run to check a fleet that has pending ACKs. The caller holds mu.
+func (t *Tracker) scheduleCheck(fleet string) {
+	if len(t.pendingAcks[fleet]) == 0 {
 		return
 	}
-	t.reported[fleet] = true
+	t.fleetsToCheck[fleet] = true
 	select {
 	case t.wake <- struct{}{}:
 	default:
 	}
 }
 
-// Run ends the waits that proxies have ACKed, until ctx is done. All replicas must have reported their proxies.
+// Run completes pending ACKs as proxies acknowledge them, until ctx is done. All replicas must have reported their
+// proxies before Run is called.
 func (t *Tracker) Run(ctx context.Context) {
 	tick := loop.After(recheckInterval)
 	for all := true; ; {
 		for _, fleet := range t.takeFleets(all) {
-			contain.Do(nil, "timing the changes of "+fleet, func() { t.check(fleet, all) })
+			contain.Do(nil, "timing the changes of "+fleet, func() { t.checkFleet(fleet, all) })
 		}
 		select {
 		case <-ctx.Done():
@@ -129,65 +135,69 @@ func (t *Tracker) Run(ctx context.Context) {
 	}
 }
 
-// takeFleets returns the fleets that have reported, or all that have waits.
+// takeFleets returns and clears fleetsToCheck. If all is set, it returns every fleet with pending ACKs instead.
 func (t *Tracker) takeFleets(all bool) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	reported := t.reported
-	t.reported = map[string]bool{}
+	reported := t.fleetsToCheck
+	t.fleetsToCheck = map[string]bool{}
 	if all {
-		return slices.Collect(maps.Keys(t.waits))
+		return slices.Collect(maps.Keys(t.pendingAcks))
 	}
 	return slices.Collect(maps.Keys(reported))
 }
 
-// check ends the waits of a fleet that its proxies have ACKed. Unless thorough is set, it counts the proxies only if
-// there is such a wait, since a large fleet reports a change in hundreds of batches.
-func (t *Tracker) check(fleet string, thorough bool) {
+// checkFleet completes the pending ACKs that a fleet's proxies have acknowledged. Unless thorough is set, it counts the
+// proxies only if the oldest pending ACK may be complete, because a large fleet reports one change in hundreds of
+// batches.
+func (t *Tracker) checkFleet(fleet string, thorough bool) {
 	t.mu.Lock()
-	waits := t.waits[fleet]
+	waits := t.pendingAcks[fleet]
 	if len(waits) == 0 {
 		t.mu.Unlock()
 		return
 	}
-	oldest, newest := waits[0].index, waits[len(waits)-1].index // later waits are not covered by the answers below
+	// The queries below do not cover ACKs that are added later.
+	oldest, newest := waits[0].index, waits[len(waits)-1].index
 	t.mu.Unlock()
 	acked, _ := t.cfg.Fleets.AckedIndex(fleet)
 	if acked < oldest && acked > 0 && !thorough {
 		return
 	}
 	c := t.cfg.Fleets.Converged(fleet, newest, record.Key{})
-	if c.Acked == c.Counted && !c.Early { // also if there is no proxy to wait for
+	if c.Acked == c.Counted && !c.Early { // This also holds if there is no proxy to wait for.
 		acked = newest
 	}
-	for _, stages := range t.endWaits(fleet, min(acked, newest), c.Counted) {
+	for _, stages := range t.completeAcks(fleet, min(acked, newest), c.Counted) {
 		t.cfg.Observe(stages)
 	}
 }
 
-// endWaits ends the waits of a fleet up to an index, and returns the stages of the entries that are live now.
-func (t *Tracker) endWaits(fleet string, index uint64, proxies int) (live [][]api.Stage) {
+// completeAcks completes a fleet's pending ACKs up to index. It returns the stages of the entries that have become
+// live.
+func (t *Tracker) completeAcks(fleet string, index uint64, proxies int) (live [][]api.Stage) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	waits := t.waits[fleet]
+	waits := t.pendingAcks[fleet]
 	for ; len(waits) > 0 && waits[0].index <= index; waits = waits[1:] {
 		if b := waits[0].batch; b != nil {
-			live = append(live, b.acked(fleet, proxies, time.Now())...)
+			live = append(live, b.recordAck(fleet, proxies, time.Now())...)
 		}
 	}
-	t.waits[fleet] = waits
+	t.pendingAcks[fleet] = waits
 	if len(waits) == 0 {
-		delete(t.waits, fleet)
+		delete(t.pendingAcks, fleet)
 	}
 	return live
 }
 
-// Overdue returns, by fleet, the index of the oldest change that a proxy has not ACKed, if that is older than limit.
-func (t *Tracker) Overdue(limit time.Duration) map[string]uint64 {
+// OverdueChanges returns, by fleet, the index of the oldest change that a proxy has not ACKed. It includes only changes
+// that are older than limit.
+func (t *Tracker) OverdueChanges(limit time.Duration) map[string]uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := map[string]uint64{}
-	for fleet, waits := range t.waits {
+	for fleet, waits := range t.pendingAcks {
 		if time.Since(waits[0].since) > limit {
 			out[fleet] = waits[0].index
 		}
@@ -195,13 +205,13 @@ func (t *Tracker) Overdue(limit time.Duration) map[string]uint64 {
 	return out
 }
 
-// Lag returns, by member cluster, the age of the oldest change that a proxy has not ACKed. A change from before this
-// term counts from its beginning.
+// Lag returns, by member cluster, the age of the oldest change that a proxy has not ACKed. For a change from before
+// this term, the age counts from the start of the term.
 func (t *Tracker) Lag() map[string]time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := map[string]time.Duration{}
-	for fleet, waits := range t.waits {
+	for fleet, waits := range t.pendingAcks {
 		cluster, _, _ := record.SplitName(fleet)
 		out[cluster] = max(out[cluster], time.Since(waits[0].since))
 	}

@@ -57,9 +57,9 @@ func (g *group) Converged(fleet string, index uint64, part record.Key) (c status
 func leading(t *testing.T, test func(*group)) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &group{t: t, acked: map[string][]uint64{east: {5, 5}, west: {5, 5}}}
-		g.Tracker = New(Config{Fleets: g, Modified: func(record.Key) uint64 { return g.modified },
+		g.Tracker = New(Config{Fleets: g, ModifiedIndex: func(record.Key) uint64 { return g.modified },
 			Observe: func(s []api.Stage) { g.observed = append(g.observed, s) }})
-		g.Begin(func() map[string]uint64 { return map[string]uint64{east: 5, west: 5} })
+		g.BeginTerm(func() map[string]uint64 { return map[string]uint64{east: 5, west: 5} })
 		go g.Run(t.Context())
 		synctest.Wait()
 		test(g)
@@ -84,7 +84,7 @@ func (g *group) ack(fleet string, indexes ...uint64) {
 	g.mu.Lock()
 	g.acked[fleet] = indexes
 	g.mu.Unlock()
-	g.Reported(fleet)
+	g.NotifyReport(fleet)
 	synctest.Wait()
 }
 
@@ -183,9 +183,9 @@ func TestRejectedChangeIsNotLive(t *testing.T) {
 func TestNewLeaderKnowsNoEarlierChangeButSeesLag(t *testing.T) {
 	leading(t, func(g *group) {
 		g.step(map[string]uint64{east: 6}, edit(6, keyOf("east")))
-		g.End()
+		g.EndTerm()
 		g.step(map[string]uint64{east: 7}, edit(7, keyOf("east")))
-		g.Begin(func() map[string]uint64 { return map[string]uint64{east: 7, west: 5} })
+		g.BeginTerm(func() map[string]uint64 { return map[string]uint64{east: 7, west: 5} })
 		time.Sleep(time.Minute)
 		g.shows(6, "east", "<unknown>")
 		g.shows(7, "east", "<unknown>")
@@ -207,8 +207,8 @@ func TestFrozenProxyCostsBoundedMemory(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if len(g.entries) > maxEntries || len(g.waits[east]) > 2*maxEntries || len(g.waits[west]) > 2 {
-			t.Errorf("%d entries, and %d and %d waits", len(g.entries), len(g.waits[east]), len(g.waits[west]))
+		if len(g.entries) > maxEntries || len(g.pendingAcks[east]) > 2*maxEntries || len(g.pendingAcks[west]) > 2 {
+			t.Errorf("%d entries, and %d and %d waits", len(g.entries), len(g.pendingAcks[east]), len(g.pendingAcks[west]))
 		}
 		if lag := g.Lag(); lag["east"] != time.Minute || lag["west"] != time.Minute {
 			t.Errorf("the lag is %v", lag)

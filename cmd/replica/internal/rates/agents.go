@@ -17,23 +17,23 @@ import (
 const agentTimeout = time.Second
 
 // sumCall asks a replica for the rates of the proxies that it serves.
-const sumCall call.Call[request, sum] = "rates"
+const sumCall call.Call[sumRequest, rateSum] = "rates"
 
-type request struct {
+type sumRequest struct {
 	Fleet  string        `json:"fleet"`
 	Keys   []traffic.Key `json:"keys"`
-	SentTo string        `json:"sentTo,omitempty"` // as in traffic.Question
+	SentTo string        `json:"sentTo,omitempty"` // as in traffic.Query
 }
 
-// sum holds the rates of some proxies.
-type sum struct {
+// rateSum is the sum of the request rates of several proxies.
+type rateSum struct {
 	Proxies int                      `json:"proxies"`
-	Seconds float64                  `json:"seconds"` // the longest time over which one has measured
-	Rates   map[traffic.Key]api.Rate `json:"rates"`   // without the keys that had no requests
+	Seconds float64                  `json:"seconds"` // the longest measurement period of any proxy
+	Rates   map[traffic.Key]api.Rate `json:"rates"`   // omits the keys that had no requests
 	Totals  traffic.Totals           `json:"totals,omitzero"`
 }
 
-func (s *sum) add(other sum) {
+func (s *rateSum) add(other rateSum) {
 	if s.Rates == nil {
 		s.Rates = map[traffic.Key]api.Rate{}
 	}
@@ -44,20 +44,20 @@ func (s *sum) add(other sum) {
 	}
 }
 
-// Agents are those of the proxies that this replica serves.
+// Agents queries the agents of the proxies that this replica serves.
 type Agents struct {
-	// Ask returns the answers of a fleet's agents, as xds.Server.AskAgents does.
+	// Ask sends a query to a fleet's agents and returns their answers, as xds.Server.AskAgents does.
 	Ask func(ctx context.Context, fleet string, question []byte) [][]byte
-	// AskEdges does the same for the agents at the edge replicas that this replica feeds. It may be nil.
+	// AskEdges is like Ask, for the agents connected to the edge replicas that this replica feeds. It may be nil.
 	AskEdges func(ctx context.Context, fleet string, question []byte) [][]byte
 }
 
-// Handle answers the calls of other replicas.
-func (a Agents) Handle(m call.Mux) { sumCall.Handle(m, a.sum) }
+// Handle registers the handler for rate queries from other replicas.
+func (a Agents) Handle(m call.Mux) { sumCall.Handle(m, a.sumRates) }
 
-func (a Agents) sum(ctx context.Context, q request) (total sum, _ error) {
+func (a Agents) sumRates(ctx context.Context, q sumRequest) (total rateSum, _ error) {
 	elsewhere := q.SentTo != "" && !strings.HasPrefix(q.Fleet, q.SentTo+"/")
-	question, err := json.Marshal(traffic.Question{Keys: q.Keys, SentTo: q.SentTo, Elsewhere: elsewhere})
+	question, err := json.Marshal(traffic.Query{Keys: q.Keys, SentTo: q.SentTo, OutsideCluster: elsewhere})
 	if err != nil {
 		return total, err
 	}
@@ -77,13 +77,14 @@ func (a Agents) sum(ctx context.Context, q request) (total sum, _ error) {
 	return total, nil
 }
 
-// ratesOf returns the rates in the answer of an agent, which may be anything. It counts no proxy if there are none.
-func ratesOf(body []byte, asked []traffic.Key) sum {
+// ratesOf parses the rates in an agent's answer, which is untrusted. If the answer has no valid rates, the result
+// counts no proxy.
+func ratesOf(body []byte, asked []traffic.Key) rateSum {
 	var answer traffic.Answer
 	if json.Unmarshal(body, &answer) != nil || answer.Seconds < 1 || answer.Seconds > time.Hour.Seconds() {
-		return sum{}
+		return rateSum{}
 	}
-	out := sum{Proxies: 1, Seconds: answer.Seconds, Rates: map[traffic.Key]api.Rate{}}
+	out := rateSum{Proxies: 1, Seconds: answer.Seconds, Rates: map[traffic.Key]api.Rate{}}
 	for _, k := range asked {
 		if n := answer.Counts[k]; n.Requests > 0 {
 			out.Rates[k] = api.Rate{Requests: float64(n.Requests) / answer.Seconds,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rates finds the rates of requests and errors in a graph of the console, and the requests to a drained
-// cluster. It passes each query on to the agents of the proxies, through the replicas that serve them, and keeps
+// Package rates collects request and error rates for the console's graphs, and counts the requests to a drained
+// cluster. It forwards each query to the proxies' agents, through the replicas that serve those proxies. It stores
 // nothing.
 package rates
 
@@ -25,7 +25,7 @@ import (
 // replicaTimeout is how long a query waits for the other replicas.
 const replicaTimeout = agentTimeout + 500*time.Millisecond
 
-// Meter answers queries for the traffic of a graph.
+// Meter answers queries about the traffic in a console graph.
 type Meter struct {
 	Graph    func(context.Context, api.GraphQuery) (api.Graph, error)
 	Own      Agents
@@ -34,44 +34,46 @@ type Meter struct {
 	Log      *slog.Logger
 }
 
-// Traffic returns the rates of the parts of a graph.
+// Traffic returns the request rates of the ports, routes and backends in a graph.
 func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, error) {
 	g, err := m.Graph(ctx, q)
 	if err != nil {
 		return api.Traffic{}, err
 	}
-	backends, routes := backendsOf(g), routesOf(g)
+	backends, routes := backendKeys(g), routeKeys(g)
 	shared := slices.AppendSeq(slices.Collect(maps.Values(backends)), maps.Values(routes))
-	requests := make([]request, len(g.Gateways))
+	requests := make([]sumRequest, len(g.Gateways))
 	for i, gateway := range g.Gateways {
-		requests[i] = request{Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name),
-			Keys: slices.AppendSeq(slices.Clone(shared), maps.Values(portsOf(gateway)))}
+		requests[i] = sumRequest{Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name),
+			Keys: slices.AppendSeq(slices.Clone(shared), maps.Values(portKeys(gateway)))}
 	}
 	out := api.Traffic{Ports: map[string]api.Rate{}}
-	var total sum
-	for i, fleet := range m.ask(ctx, requests) {
+	var total rateSum
+	for i, fleet := range m.askReplicas(ctx, requests) {
 		total.add(fleet)
-		maps.Copy(out.Ports, fleet.of(portsOf(g.Gateways[i])))
+		maps.Copy(out.Ports, fleet.ratesByName(portKeys(g.Gateways[i])))
 		for _, v := range g.Gateways[i].Versions {
 			out.Proxies.Total += v.Count
 		}
 	}
 	out.Proxies = api.Count{Good: total.Proxies, Total: max(out.Proxies.Total, total.Proxies)}
-	out.Seconds, out.Backends, out.Routes = total.Seconds, total.of(backends), total.of(routes)
-	// A route without a count may have had requests: its fleet has no routeMetrics, or has reached their limit.
+	out.Seconds, out.Backends, out.Routes = total.Seconds, total.ratesByName(backends), total.ratesByName(routes)
+	// A zero count does not prove that a route had no requests: its fleet may have routeMetrics disabled, or may have
+	// reached routeMetrics.limit.
 	maps.DeleteFunc(out.Routes, func(_ string, r api.Rate) bool { return r.Requests == 0 })
 	return out, nil
 }
 
-// ask returns a sum for each request. It leaves out the proxies of replicas that are down or of an earlier release.
-func (m Meter) ask(ctx context.Context, requests []request) []sum {
+// askReplicas sends each request to all replicas, and returns one sum per request. The sums leave out the proxies of
+// replicas that are down or run an earlier release.
+func (m Meter) askReplicas(ctx context.Context, requests []sumRequest) []rateSum {
 	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
-	replicas, ask := []string{""}, func(_ string, q request) (sum, error) { return m.Own.sum(ctx, q) }
+	replicas, ask := []string{""}, func(_ string, q sumRequest) (rateSum, error) { return m.Own.sumRates(ctx, q) }
 	if g, err := m.Member(); err == nil {
-		replicas, ask = m.Replicas(), func(id string, q request) (sum, error) { return sumCall.Ask(ctx, g, id, q) }
+		replicas, ask = m.Replicas(), func(id string, q sumRequest) (rateSum, error) { return sumCall.Ask(ctx, g, id, q) }
 	}
-	out := make([]sum, len(requests))
+	out := make([]rateSum, len(requests))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for i, q := range requests {
@@ -91,11 +93,11 @@ func (m Meter) ask(ctx context.Context, requests []request) []sum {
 	return out
 }
 
-// parts maps the names that parts have in an api.Traffic to their keys.
-type parts map[string]traffic.Key
+// graphKeys maps the names of ports, routes or backends in an api.Traffic to their metric keys.
+type graphKeys map[string]traffic.Key
 
-// of returns the rates of some parts, or none if no proxy has data.
-func (s sum) of(p parts) map[string]api.Rate {
+// ratesByName returns the rate for each name in p. The result is empty if no proxy has data.
+func (s rateSum) ratesByName(p graphKeys) map[string]api.Rate {
 	out := map[string]api.Rate{}
 	for name, k := range p {
 		if s.Proxies > 0 {
@@ -105,8 +107,8 @@ func (s sum) of(p parts) map[string]api.Rate {
 	return out
 }
 
-func portsOf(g api.GraphGateway) parts {
-	out := parts{}
+func portKeys(g api.GraphGateway) graphKeys {
+	out := graphKeys{}
 	for _, l := range g.Listeners {
 		if l.Protocol == "HTTP" || l.Protocol == "HTTPS" {
 			out[fmt.Sprintf("%s/%s:%d", g.Namespace, g.Name, l.Port)] = traffic.PortKey(l.Protocol, fmt.Sprint(l.Port))
@@ -115,8 +117,9 @@ func portsOf(g api.GraphGateway) parts {
 	return out
 }
 
-// backendsOf returns the backends that get requests. Those of other kinds of routes get only connections.
-func backendsOf(g api.Graph) parts {
+// backendKeys returns the keys of the backends of HTTPRoutes and GRPCRoutes. The backends of L4 routes receive
+// connections, not requests.
+func backendKeys(g api.Graph) graphKeys {
 	used := map[string]bool{}
 	for _, r := range g.Routes {
 		for _, rule := range r.Rules {
@@ -125,17 +128,17 @@ func backendsOf(g api.Graph) parts {
 			}
 		}
 	}
-	out := parts{}
+	out := graphKeys{}
 	for _, b := range g.Backends {
-		if used[b.ID] && b.ID == b.String() { // the ID of one that the rule cannot use says so
+		if used[b.ID] && b.ID == b.String() { // A backend that the rule cannot use has a different ID.
 			out[b.ID] = traffic.BackendKey(b.Kind, b.Namespace, b.Name, strconv.Itoa(b.Port))
 		}
 	}
 	return out
 }
 
-func routesOf(g api.Graph) parts {
-	out := parts{}
+func routeKeys(g api.Graph) graphKeys {
+	out := graphKeys{}
 	for _, r := range g.Routes {
 		name, key := r.Kind+" "+r.Namespace+"/"+r.Name, traffic.RouteKey(r.Kind, r.Namespace, r.Name)
 		out[name] = key

@@ -9,30 +9,30 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 )
 
-// Totals is the sum of the counters of some proxies.
+// Totals is the sum of the request counters of several proxies.
 type Totals struct {
 	traffic.Totals
 	Proxies int
 }
 
-// Totals returns the counters of each fleet for the drain of a member cluster.
+// Totals returns each fleet's request counters that show the progress of draining a member cluster.
 func (m Meter) Totals(ctx context.Context, fleets []string, cluster string) (out []Totals) {
-	requests := make([]request, len(fleets))
+	requests := make([]sumRequest, len(fleets))
 	for i, fleet := range fleets {
-		requests[i] = request{Fleet: fleet, SentTo: cluster}
+		requests[i] = sumRequest{Fleet: fleet, SentTo: cluster}
 	}
-	for _, fleet := range m.ask(ctx, requests) {
+	for _, fleet := range m.askReplicas(ctx, requests) {
 		out = append(out, Totals{fleet.Totals, fleet.Proxies})
 	}
 	return out
 }
 
-// totalsOf returns the counters in the answer of an agent. It counts no proxy if there are none, as with an agent of an
-// earlier release.
-func totalsOf(body []byte) sum {
+// totalsOf parses the counters in an agent's answer. If the answer has no counters, as with an agent of an earlier
+// release, the result counts no proxy.
+func totalsOf(body []byte) rateSum {
 	var answer traffic.Answer
 	if json.Unmarshal(body, &answer) != nil || answer.Totals == nil {
-		return sum{}
+		return rateSum{}
 	}
-	return sum{Proxies: 1, Totals: *answer.Totals}
+	return rateSum{Proxies: 1, Totals: *answer.Totals}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Check checks whether the group can use a registered cluster: its API server, credentials, permissions and
-// Envoys.
+// Check tests whether the group can use a member cluster. It checks the cluster's API server, credentials, permissions
+// and Envoys.
 func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.ClusterAnswer, err error) {
 	entry, known := r.Store.Cluster(q.Cluster)
 	if !known || !entry.Registered() {
@@ -33,9 +33,9 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	if len(points) > 1 { // The API server answers.
 		points = append(points, registration.CheckClass(ctx, to, r.cfg.ControllerNames))
 	}
-	answer.Checks = checkPoints(q.Cluster, points)
+	answer.Checks = toCheckPoints(q.Cluster, points)
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
-	answer.Checks = append(answer.Checks, r.askConnections(ctx, entry.Name)...)
+	answer.Checks = append(answer.Checks, r.checkConnectionsOnWriter(ctx, entry.Name)...)
 	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, r.Acks.All()), r.checkEdges(entry))
 	return answer, nil
 }
@@ -48,13 +48,13 @@ func (r *Registry) checkConfigured(ctx context.Context, cluster, uid string) (an
 			cluster)
 	}
 	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
-	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
-	answer.Checks = append(answer.Checks, r.askConnections(ctx, cluster)...)
+	answer.Checks = toCheckPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
+	answer.Checks = append(answer.Checks, r.checkConnectionsOnWriter(ctx, cluster)...)
 	return answer, nil
 }
 
-// checkPoints converts the results of a cluster's checks for the admin API.
-func checkPoints(cluster string, all []registration.Point) (out []api.CheckPoint) {
+// toCheckPoints converts the results of a cluster's checks to the admin API's type.
+func toCheckPoints(cluster string, all []registration.Point) (out []api.CheckPoint) {
 	for _, p := range all {
 		if p.Remedy == registration.RemedyUpgrade {
 			p.Remedy += " " + cluster
@@ -83,7 +83,7 @@ func (r *Registry) checkEdges(entry store.Cluster) []api.CheckPoint {
 		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}
 }
 
-// checkEnvoys returns a failed check if pods of fleets are connected from namespaces in which Fleetgate is no longer
+// checkEnvoys returns a failed check if Envoy pods are connected from namespaces in which Fleetgate is no longer
 // allowed to run Envoys.
 func checkEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
 	left := map[string]bool{}

@@ -8,38 +8,40 @@ type Config struct {
 	ControllerNames []string
 	Clusters        []ClusterConfig
 	ClustersDir     string
-	ClustersFrom    []Place
+	ClustersFrom    []DeclarationLocation
 	AccessPrograms  map[string]string
-	Reach           Reach
-	MaxObjects      int // of one cluster
+	GroupAddresses  GroupAddresses
+	MaxObjects      int // limit per cluster
 	MaxMegabytes    int
 
-	HomeNamespace string // "" = this replica does not run in a Pod
-	InstalledIn   string // the namespace of the installation, also for a voter
+	HomeNamespace string // empty if this replica does not run in a Pod
+	InstalledIn   string // the namespace in which Fleetgate is installed; set on a voter too
 	VoterIn       string
 	EdgeOf        string
 }
 
-// Place is where objects of another project register member clusters.
-type Place struct{ Kind, Cluster, Namespace string }
+// DeclarationLocation is the kind, cluster and namespace of another project's objects that declare member clusters.
+type DeclarationLocation struct{ Kind, Cluster, Namespace string }
 
 // ClusterConfig is the configuration of a member cluster: an API server, or directories of manifests.
 type ClusterConfig struct {
 	Name       string      `json:"name"`
 	Kubeconfig string      `json:"kubeconfig,omitempty"`
-	Context    string      `json:"context,omitempty"`   // in the kubeconfig, "" = its current one
+	Context    string      `json:"context,omitempty"`   // the kubeconfig context; empty means the current context
 	InCluster  bool        `json:"inCluster,omitempty"` // the cluster in which this replica runs
 	Dirs       []string    `json:"dirs"`
 	StatusDir  string      `json:"statusDir"`
 	Addresses  []string    `json:"addresses,omitempty"` // addresses of Gateways whose fleets are not provisioned
 	Scope      scope.Scope `json:"scope,omitzero"`
 
-	// Where Envoys provisioned in this cluster reach the group, "" = --fleet-xds and --fleet-certificates.
+	// XDS and Certificates are the addresses at which the Envoys provisioned in this cluster reach the group. They
+	// default to --fleet-xds and --fleet-certificates.
 	XDS          string `json:"xds,omitempty"`
 	Certificates string `json:"certificates,omitempty"`
 }
 
-// Cluster returns the configuration of a member cluster that has an API server, or nil.
+// Cluster returns the configuration of the named member cluster, or nil if the cluster is not configured or has no API
+// server.
 func (c Config) Cluster(name string) *ClusterConfig {
 	for i := range c.Clusters {
 		if m := &c.Clusters[i]; m.Name == name && len(m.Dirs) == 0 {

@@ -22,73 +22,75 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// declared holds the leader's results for the objects and files that declare member clusters. Its maps are keyed by
-// installation.Declaration.Origin.
-type declared struct {
-	mu      sync.Mutex
-	refused map[string]refusal
-	all     map[string]bool // objects and files that exist
+// declarationResults tracks, on the leader, the objects and files that declare member clusters, and which of them were
+// refused. Its maps are keyed by installation.Declaration.Origin.
+type declarationResults struct {
+	mu       sync.Mutex
+	refusals map[string]refusal
+	origins  map[string]bool // the declaring objects and files that exist
 }
 
 // refusal is the reason why the declaration of a cluster was refused.
-type refusal struct{ cluster, why string }
+type refusal struct{ cluster, reason string }
 
-// set records the result for a declaration, and reports whether it has changed.
-func (d *declared) set(origin string, r refusal) (changed bool) {
+// set records the result for a declaration, and reports whether the result has changed.
+func (d *declarationResults) set(origin string, r refusal) (changed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	changed = d.refused[origin] != r
-	if d.refused == nil {
-		d.refused = map[string]refusal{}
+	changed = d.refusals[origin] != r
+	if d.refusals == nil {
+		d.refusals = map[string]refusal{}
 	}
-	d.refused[origin] = r
-	if r.why == "" {
-		delete(d.refused, origin)
+	d.refusals[origin] = r
+	if r.reason == "" {
+		delete(d.refusals, origin)
 	}
 	return changed
 }
 
-// setAll records what exists in one place, and forgets the results of what is gone from there.
-func (d *declared) setAll(place string, all []installation.Declaration) {
+// setOrigins replaces the declarations whose origins begin with place. It forgets the refusals of declarations that no
+// longer exist there.
+func (d *declarationResults) setOrigins(place string, all []installation.Declaration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.all == nil {
-		d.all = map[string]bool{}
+	if d.origins == nil {
+		d.origins = map[string]bool{}
 	}
-	maps.DeleteFunc(d.all, func(origin string, _ bool) bool { return strings.HasPrefix(origin, place) })
+	maps.DeleteFunc(d.origins, func(origin string, _ bool) bool { return strings.HasPrefix(origin, place) })
 	for _, one := range all {
-		d.all[one.Origin] = true
+		d.origins[one.Origin] = true
 	}
-	maps.DeleteFunc(d.refused, func(origin string, _ refusal) bool {
-		return strings.HasPrefix(origin, place) && !d.all[origin]
+	maps.DeleteFunc(d.refusals, func(origin string, _ refusal) bool {
+		return strings.HasPrefix(origin, place) && !d.origins[origin]
 	})
 }
 
-func (d *declared) has(origin string) bool {
+func (d *declarationResults) has(origin string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.all[origin]
+	return d.origins[origin]
 }
 
-// AddRefused adds the declarations that were refused to the clusters of a view. Only the leader knows them.
+// AddRefused adds the refused declarations to a list of member clusters for the admin API. Only the leader knows the
+// refusals.
 func (r *Registry) AddRefused(clusters []api.MemberCluster) []api.MemberCluster {
-	return r.declared.addTo(clusters)
+	return r.declarations.addRefusedTo(clusters)
 }
 
-// addTo adds the refused declarations to the clusters of a view.
-func (d *declared) addTo(clusters []api.MemberCluster) []api.MemberCluster {
+// addRefusedTo implements Registry.AddRefused.
+func (d *declarationResults) addRefusedTo(clusters []api.MemberCluster) []api.MemberCluster {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, origin := range slices.Sorted(maps.Keys(d.refused)) {
-		r, found := d.refused[origin], false
+	for _, origin := range slices.Sorted(maps.Keys(d.refusals)) {
+		r, found := d.refusals[origin], false
 		for i := range clusters {
 			if c := &clusters[i]; c.Name == r.cluster && c.Registration != nil && c.Registration.Origin == origin {
-				c.Refused, found = r.why, true
+				c.Refused, found = r.reason, true
 			}
 		}
 		if !found {
 			clusters = append(clusters, api.MemberCluster{Name: r.cluster, Configured: true,
-				Refused: origin + ": " + r.why})
+				Refused: origin + ": " + r.reason})
 		}
 	}
 	return clusters
@@ -96,19 +98,21 @@ func (d *declared) addTo(clusters []api.MemberCluster) []api.MemberCluster {
 
 // declarationSource is a place where objects or files declare member clusters.
 type declarationSource struct {
-	place  string // prefix of the origins of its declarations
-	needs  string // permissions that are required to read it
-	follow func(ctx context.Context, changed func([]installation.Declaration), report func(error))
-	notify func(member.Notice) // emits an event on a declaring object
-	// gone returns an error if a declaration that this replica no longer sees may still exist.
-	gone func(ctx context.Context, origin string) error
+	originPrefix string // prefix of the origins of the source's declarations
+	permissions  string // the permissions required to read the source
+	follow       func(ctx context.Context, changed func([]installation.Declaration), report func(error))
+	notify       func(member.Notice) // emits an event on a declaring object
+	// confirmGone returns an error if a declaration that this replica no longer sees may still exist.
+	confirmGone func(ctx context.Context, origin string) error
 }
 
-// Delays of followDeclarations.
+// These delays are used by followDeclarations.
 const (
-	declareRetry = 15 * time.Second // after a refusal: the cluster may be reachable by then
-	// between reads of credentials that an object only refers to: such tokens often expire after an hour
-	refreshCredentials = time.Minute
+	// declarationRetryDelay is the delay after a refusal. The cluster may be reachable by then.
+	declarationRetryDelay = 15 * time.Second
+	// credentialRefreshInterval is how often credentials that a declaration refers to are read again. The tokens in
+	// them often expire after an hour.
+	credentialRefreshInterval = time.Minute
 )
 
 // followDeclarations registers, changes and removes member clusters as declared by objects and files. It runs on the
@@ -127,7 +131,7 @@ func (r *Registry) followDeclarations(ctx context.Context) {
 	}
 }
 
-// openSource opens a source, and retries until that succeeds or ctx is done: the member cluster that has the
+// openSource calls open until it succeeds or ctx is done. It retries because the member cluster that holds the
 // declarations may not be registered yet.
 func (r *Registry) openSource(ctx context.Context, open func() (declarationSource, error)) (declarationSource, bool) {
 	for reported := ""; ; {
@@ -142,47 +146,47 @@ func (r *Registry) openSource(ctx context.Context, open func() (declarationSourc
 		select {
 		case <-ctx.Done():
 			return d, false
-		case <-time.After(declareRetry):
+		case <-time.After(declarationRetryDelay):
 		}
 	}
 }
 
-// declarationSources returns functions that open the sources which the configuration names, and the namespace of the
-// replicas.
+// declarationSources returns a function that opens each source of declarations: the replicas' own namespace, and every
+// source that the configuration names.
 func (r *Registry) declarationSources() (out []func() (declarationSource, error)) {
 	if r.cfg.HomeNamespace != "" {
-		out = append(out, r.declaredHome)
+		out = append(out, r.openHomeSource)
 	}
 	if r.cfg.ClustersDir != "" {
-		out = append(out, r.declaredInFiles)
+		out = append(out, r.openFileSource)
 	}
 	for _, from := range r.cfg.ClustersFrom {
-		out = append(out, func() (declarationSource, error) { return r.declaredBy(from) })
+		out = append(out, func() (declarationSource, error) { return r.openForeignSource(from) })
 	}
 	return out
 }
 
-// declaredInFiles returns the source of kubeconfigs in a directory.
-func (r *Registry) declaredInFiles() (declarationSource, error) {
+// openFileSource returns the source that reads kubeconfig files from Config.ClustersDir.
+func (r *Registry) openFileSource() (declarationSource, error) {
 	dir := r.cfg.ClustersDir
-	return declarationSource{place: installation.FileOrigin + " " + dir + "/", needs: "a readable directory",
-		gone:   r.fileGone,
-		notify: func(member.Notice) {},
+	return declarationSource{originPrefix: installation.FileOrigin + " " + dir + "/", permissions: "a readable directory",
+		confirmGone: r.confirmFileGone,
+		notify:      func(member.Notice) {},
 		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			installation.FollowFiles(ctx, dir, changed, report)
 		}}, nil
 }
 
-// declaredHome returns the source of Secrets that declare member clusters: the namespace in which Fleetgate was
-// installed. A voter reads it with the registration of that cluster.
-func (r *Registry) declaredHome() (declarationSource, error) {
+// openHomeSource returns the source that reads declaring Secrets from the namespace in which Fleetgate is installed. A
+// voter reads that namespace with the home cluster's registered credentials.
+func (r *Registry) openHomeSource() (declarationSource, error) {
 	if r.cfg.VoterIn == "" {
-		home, err := r.Home()
+		home, err := r.OpenHome()
 		if err != nil {
 			return declarationSource{}, err
 		}
-		d := objects(home, r.cfg.HomeNamespace, installation.OwnSecrets)
-		d.notify, d.gone = r.notifyHome, uninstalling(r.Installed)
+		d := newObjectSource(home, r.cfg.HomeNamespace, installation.OwnSecrets)
+		d.notify, d.confirmGone = r.notifyHome, uninstallCheck(r.Lifecycle)
 		return d, nil
 	}
 	to, err := r.HomeConnection()
@@ -193,9 +197,9 @@ func (r *Registry) declaredHome() (declarationSource, error) {
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d, stays := objects(home, r.cfg.InstalledIn, installation.OwnSecrets), uninstalling(home.Lifecycle(homePod))
+	d, stays := newObjectSource(home, r.cfg.InstalledIn, installation.OwnSecrets), uninstallCheck(home.Lifecycle(homePod))
 	d.notify = r.notifyHome
-	d.gone = func(ctx context.Context, origin string) error {
+	d.confirmGone = func(ctx context.Context, origin string) error {
 		if err := r.verifyIdentity(ctx, to.Name, to); err != nil {
 			return err
 		}
@@ -204,11 +208,11 @@ func (r *Registry) declaredHome() (declarationSource, error) {
 	return d, nil
 }
 
-// homePod is a pod of the StatefulSet in deploy/replicas.yaml.
+// homePod is the name of a pod of the StatefulSet in deploy/replicas.yaml.
 const homePod = "fleetgate-0"
 
-// verifyIdentity returns an error unless the API server still has the UID that we recorded. If another cluster answers
-// at this address, the absence of an object does not mean that it was deleted.
+// verifyIdentity returns an error unless the cluster still has the UID that the store has recorded for it. If another
+// cluster answers at this address, the absence of an object does not mean that the object was deleted.
 func (r *Registry) verifyIdentity(ctx context.Context, cluster string, to kubeclient.Cluster) error {
 	known, _ := r.Store.Cluster(cluster)
 	uid, err := kubeclient.Identify(ctx, kubeclient.Prepare(to.Connect, r.cfg.Pod))
@@ -218,8 +222,8 @@ func (r *Registry) verifyIdentity(ctx context.Context, cluster string, to kubecl
 	return err
 }
 
-// declaredBy returns the source of objects of another project that declare member clusters.
-func (r *Registry) declaredBy(from Place) (declarationSource, error) {
+// openForeignSource returns the source that reads another project's objects as declarations of member clusters.
+func (r *Registry) openForeignSource(from DeclarationLocation) (declarationSource, error) {
 	by := installation.Conventions[from.Kind]
 	by.Cluster, by.Programs = from.Cluster, r.cfg.AccessPrograms
 	to, err := r.connectionTo(from.Cluster)
@@ -230,9 +234,9 @@ func (r *Registry) declaredBy(from Place) (declarationSource, error) {
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d := objects(in, from.Namespace, by)
+	d := newObjectSource(in, from.Namespace, by)
 	d.notify = func(n member.Notice) { r.Notify(from.Cluster, n) }
-	d.gone = func(ctx context.Context, _ string) error { return r.verifyIdentity(ctx, from.Cluster, to) }
+	d.confirmGone = func(ctx context.Context, _ string) error { return r.verifyIdentity(ctx, from.Cluster, to) }
 	return d, nil
 }
 
@@ -248,9 +252,9 @@ func (r *Registry) connectionTo(cluster string) (kubeclient.Cluster, error) {
 	return r.connectionOf(entry), nil
 }
 
-// objects returns the source of the objects in a namespace that declare member clusters.
-func objects(in *installation.Namespace, namespace string, by installation.Convention) declarationSource {
-	return declarationSource{place: by.Origin(namespace), needs: "list and watch " + by.Needs(),
+// newObjectSource returns a source that reads declarations from the objects in a namespace.
+func newObjectSource(in *installation.Namespace, namespace string, by installation.Convention) declarationSource {
+	return declarationSource{originPrefix: by.Origin(namespace), permissions: "list and watch " + by.Needs(),
 		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			in.FollowClusters(ctx, by, changed, report)
 		}}
@@ -265,9 +269,10 @@ func (r *Registry) notifyHome(n member.Notice) {
 	}
 }
 
-// uninstalling returns a function for declarationSource.gone. It returns an error if Fleetgate is being uninstalled, or
-// if that is unknown: the Secrets then disappear for that reason, and the clusters must not be removed.
-func uninstalling(l *installation.Lifecycle) func(context.Context, string) error {
+// uninstallCheck returns a function for declarationSource.confirmGone. The function returns an error if Fleetgate is
+// being uninstalled, or if it cannot tell. Uninstalling deletes the declaring Secrets, and that must not remove the
+// clusters.
+func uninstallCheck(l *installation.Lifecycle) func(context.Context, string) error {
 	return func(ctx context.Context, _ string) error {
 		if l == nil {
 			return nil
@@ -283,9 +288,9 @@ func uninstalling(l *installation.Lifecycle) func(context.Context, string) error
 // fileCall is the name of the call that asks a replica whether it has a file.
 const fileCall = "has-cluster-file"
 
-// fileGone returns an error if any replica may still have a file. Each replica reads its own directory, and these do
-// not change at the same time.
-func (r *Registry) fileGone(ctx context.Context, origin string) error {
+// confirmFileGone returns an error if any replica may still have the declaring file. Each replica reads its own
+// directory, and the directories do not change at the same time.
+func (r *Registry) confirmFileGone(ctx context.Context, origin string) error {
 	for _, m := range r.Store.Replicas() {
 		answer, err := r.group.Call(ctx, m.ID, fileCall, []byte(origin))
 		if err != nil {
@@ -328,8 +333,8 @@ func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 			now = err.Error()
 		}
 		if now != reported && now != "" && ctx.Err() == nil {
-			r.Log.Warn("cannot read what registers member clusters, retrying", "where", d.place, "needs", d.needs,
-				"err", err)
+			r.Log.Warn("cannot read what registers member clusters, retrying", "where", d.originPrefix,
+				"needs", d.permissions, "err", err)
 		}
 		reported = now
 	}
@@ -347,32 +352,32 @@ func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 		}
 		again = nil
 		if !r.applyDeclarations(ctx, d, all) {
-			again = time.After(declareRetry)
+			again = time.After(declarationRetryDelay)
 		} else if slices.ContainsFunc(all, func(d installation.Declaration) bool { return d.Credentials != nil }) {
-			again = time.After(refreshCredentials)
+			again = time.After(credentialRefreshInterval)
 		}
 	}
 }
 
-// applyDeclarations reconciles the registrations with all declarations of a source. It reports whether that succeeded
-// for each of them.
+// applyDeclarations reconciles the registrations with all declarations of a source. It reports whether every
+// declaration was applied.
 func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, all []installation.Declaration) (
 	done bool) {
-	r.declared.setAll(in.place, all)
-	var running errgroup.Group // a cluster that does not answer must not delay the others
+	r.declarations.setOrigins(in.originPrefix, all)
+	var running errgroup.Group // A cluster that does not answer must not delay the other clusters.
 	for _, d := range all {
 		running.Go(func() error {
 			return contain.Call(r.Log, "registering "+d.Cluster, func() error { return r.applyDeclaration(ctx, in, d) })
 		})
 	}
 	done = running.Wait() == nil
-	gone, why := vanished(r.Store.Clusters(), in.place, r.declared.has)
+	gone, why := undeclaredClusters(r.Store.Clusters(), in.originPrefix, r.declarations.has)
 	if why != "" {
 		r.Log.Warn("member clusters are not removed, although their declarations are gone", "why", why)
 		return done
 	}
 	for _, entry := range gone {
-		err := in.gone(ctx, entry.Origin)
+		err := in.confirmGone(ctx, entry.Origin)
 		if err == nil {
 			_, err = r.removeCluster(ctx, entry.Name)
 		}
@@ -385,10 +390,10 @@ func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, 
 	return done
 }
 
-// vanished returns the member clusters that are no longer declared in a place. If most of several declarations are gone
-// at once, that is more often a fault than intended. vanished then returns no clusters but a reason, which tells the
-// user to remove them.
-func vanished(entries []store.Cluster, place string, exists func(origin string) bool) (gone []store.Cluster,
+// undeclaredClusters returns the member clusters that the source with the origin prefix place no longer declares. If
+// most of several declarations disappear at once, a fault is more likely than intent. In that case it returns no
+// clusters, and a message that tells the user how to remove them by hand.
+func undeclaredClusters(entries []store.Cluster, place string, exists func(origin string) bool) (gone []store.Cluster,
 	why string) {
 	known, names := 0, []string(nil)
 	for _, entry := range entries {
@@ -407,8 +412,8 @@ func vanished(entries []store.Cluster, place string, exists func(origin string) 
 	return gone, ""
 }
 
-// applyDeclaration registers a declared member cluster, if something has changed, and notifies the author of the
-// declaration of the result.
+// applyDeclaration registers a declared member cluster if the declaration has changed. It reports a new result with an
+// event on the declaring object.
 func (r *Registry) applyDeclaration(ctx context.Context, in declarationSource, d installation.Declaration) error {
 	err := r.registerDeclared(ctx, d)
 	if ctx.Err() != nil {
@@ -423,7 +428,7 @@ func (r *Registry) applyDeclaration(ctx context.Context, in declarationSource, d
 		notice.Warning, notice.Reason = true, "NotRegistered"
 		notice.Text = "member cluster " + d.Cluster + " is not registered: " + err.Error()
 	}
-	if !r.declared.set(d.Origin, result) {
+	if !r.declarations.set(d.Origin, result) {
 		return err
 	}
 	if err != nil {

@@ -25,7 +25,7 @@ func TestClustersWhoseSecretsAreGone(t *testing.T) {
 		"most at once":             {exist: []string{"a"}, held: true},
 		"all, as in an empty list": {held: true},
 	} {
-		entries, why := vanished(entries, "Secret home/", func(secret string) bool {
+		entries, why := undeclaredClusters(entries, "Secret home/", func(secret string) bool {
 			return slices.Contains(c.exist, strings.TrimPrefix(secret, "Secret home/"))
 		})
 		var gone []string
@@ -47,10 +47,10 @@ func TestSourceIsOpenedOnceThatIsPossible(t *testing.T) {
 			if attempts < 3 {
 				return declarationSource{}, errors.New("the cluster is not registered")
 			}
-			return declarationSource{place: "here"}, nil
+			return declarationSource{originPrefix: "here"}, nil
 		})
-		if !ok || d.place != "here" || attempts != 3 {
-			t.Errorf("%q after %d attempts, opened: %t", d.place, attempts, ok)
+		if !ok || d.originPrefix != "here" || attempts != 3 {
+			t.Errorf("%q after %d attempts, opened: %t", d.originPrefix, attempts, ok)
 		}
 	})
 }

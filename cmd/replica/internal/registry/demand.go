@@ -11,50 +11,53 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 )
 
-// linger is how long a replica goes on reading a cluster that it no longer needs. A shard that comes back sooner costs
-// the API server no list.
-const linger = 20 * time.Second
+// unloadDelay is how long a replica keeps reading a cluster that it no longer needs. If a shard returns within that
+// time, the replica does not have to list the cluster's objects again.
+const unloadDelay = 20 * time.Second
 
-// demand decides whether a replica reads a cluster. It has no timer, so a replica that stalls drops nothing.
-type demand struct {
-	idle   atomic.Bool   // the source does not run, and nothing of the cluster is kept
-	events atomic.Uint64 // that the source has delivered
+// readDemand decides whether this replica reads a cluster. It has no timer of its own, so a replica that stalls does
+// not unload the cluster.
+type readDemand struct {
+	idle   atomic.Bool   // the source is stopped, and no objects of the cluster are cached
+	events atomic.Uint64 // number of events that the source has delivered
 
-	mu       sync.Mutex
-	wanted   bool
-	unneeded time.Time          // since when, zero = it was needed at the last review
-	end      context.CancelFunc // of the context that follow returned last
+	mu            sync.Mutex
+	wanted        bool
+	unneededSince time.Time          // zero if the cluster was needed at the last update
+	cancelWatch   context.CancelFunc // cancels the context that watch returned last
 }
 
-// review updates and returns whether the cluster is wanted. It ends the last context of follow if that has changed.
-func (d *demand) review(needed bool, now time.Time) (wanted bool) {
+// update decides whether the cluster is wanted now, and returns the decision. If the decision has changed, update
+// cancels the context that watch returned last.
+func (d *readDemand) update(needed bool, now time.Time) (wanted bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if needed {
-		d.unneeded = time.Time{}
-	} else if d.unneeded.IsZero() {
-		d.unneeded = now
+		d.unneededSince = time.Time{}
+	} else if d.unneededSince.IsZero() {
+		d.unneededSince = now
 	}
-	wanted = needed || d.wanted && now.Sub(d.unneeded) < linger
-	if wanted != d.wanted && d.end != nil {
-		d.end()
+	wanted = needed || d.wanted && now.Sub(d.unneededSince) < unloadDelay
+	if wanted != d.wanted && d.cancelWatch != nil {
+		d.cancelWatch()
 	}
 	d.wanted = wanted
 	return wanted
 }
 
-// follow returns whether the cluster is wanted, and a context that ends when that changes.
-func (d *demand) follow(ctx context.Context) (_ context.Context, end func(), wanted bool) {
+// watch returns whether the cluster is wanted, and a context that is canceled when that decision changes.
+func (d *readDemand) watch(ctx context.Context) (_ context.Context, end func(), wanted bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	ctx, d.end = context.WithCancel(ctx)
-	return ctx, d.end, d.wanted
+	ctx, d.cancelWatch = context.WithCancel(ctx)
+	return ctx, d.cancelWatch, d.wanted
 }
 
-// FollowWhileNeeded is KeepFollowing for a member of the group, which reads a cluster only while it needs it.
+// FollowWhileNeeded is like KeepFollowing, but reads the cluster only while this replica needs it. Members of the group
+// use it.
 func (r *Registry) FollowWhileNeeded(ctx context.Context, c *Cluster) {
-	for c.demand.review(needs(c, r.Needed()), time.Now()); ctx.Err() == nil; {
-		until, end, wanted := c.demand.follow(ctx)
+	for c.demand.update(mustRead(c, r.Needed()), time.Now()); ctx.Err() == nil; {
+		until, end, wanted := c.demand.watch(ctx)
 		switch {
 		case wanted:
 			if c.demand.idle.Load() {
@@ -64,14 +67,15 @@ func (r *Registry) FollowWhileNeeded(ctx context.Context, c *Cluster) {
 			r.KeepFollowing(until, c)
 		case c.demand.idle.Load() || r.unload(c):
 			<-until.Done()
-		default: // It has just got a shard.
-			c.demand.review(true, time.Now())
+		default: // This replica has just been assigned a shard of the cluster.
+			c.demand.update(true, time.Now())
 		}
 		end()
 	}
 }
 
-// unload drops what was read of a cluster whose source has stopped, unless this replica compiles a shard of it.
+// unload drops the cached objects of a cluster whose source has stopped. It does nothing and returns false if this
+// replica compiles a shard of the cluster.
 func (r *Registry) unload(c *Cluster) bool {
 	if !r.manager.ForgetUnowned(c.Name) {
 		return false
@@ -83,29 +87,30 @@ func (r *Registry) unload(c *Cluster) bool {
 	return true
 }
 
-// needs reports whether this replica must read a cluster. All replicas read a directory, which costs no API server.
-func needs(c *Cluster, needed func(cluster string) bool) bool {
+// mustRead reports whether this replica must read a cluster. Every replica reads a directory cluster, because that puts
+// no load on an API server.
+func mustRead(c *Cluster, needed func(cluster string) bool) bool {
 	_, watched := c.Source.(*kube.Source)
 	return !watched || needed(c.Name)
 }
 
-// Review starts to read the clusters that this replica needs, and stops reading the others. It must be called
-// regularly.
-func (r *Registry) Review() {
+// UpdateDemand starts reading the clusters that this replica needs, and stops reading the clusters that it does not
+// need. It must be called regularly.
+func (r *Registry) UpdateDemand() {
 	needed := r.Needed()
 	for _, c := range r.List() {
-		c.demand.review(needs(c, needed), time.Now())
+		c.demand.update(mustRead(c, needed), time.Now())
 	}
 }
 
-// IsIdle reports whether this replica leaves the cluster to others.
+// IsIdle reports whether this replica does not read the cluster because other replicas do.
 func (c *Cluster) IsIdle() bool { return c.demand.idle.Load() }
 
-// Events returns the number of events that the cluster has delivered to this replica.
-func (c *Cluster) Events() uint64 { return c.demand.events.Load() }
+// EventCount returns the number of events that the cluster has delivered to this replica.
+func (c *Cluster) EventCount() uint64 { return c.demand.events.Load() }
 
-// Watched returns the names of the member clusters that have API servers.
-func (r *Registry) Watched() (names []string) {
+// WatchedClusters returns the names of the member clusters that have API servers.
+func (r *Registry) WatchedClusters() (names []string) {
 	for _, c := range r.List() {
 		if _, watched := c.Source.(*kube.Source); watched {
 			names = append(names, c.Name)

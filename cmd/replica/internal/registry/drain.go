@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Drain stores the percentage by which a member cluster is drained; 0 ends the drain. It needs nothing of the cluster,
-// whether that is registered or in the configuration of the replicas.
+// Drain stores the percentage by which a member cluster is drained; 0 ends the drain. It works for both registered and
+// configured clusters, and does not contact the cluster.
 func (r *Registry) Drain(ctx context.Context, cluster string, percent int) error {
 	entry, stored := r.Store.Cluster(cluster)
 	switch {

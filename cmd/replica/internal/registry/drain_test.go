@@ -12,7 +12,7 @@ import (
 )
 
 func TestDrainsThatAreRefused(t *testing.T) {
-	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, members: newMembers()}
+	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, clusterSet: newClusterSet()}
 	r.add(r.newMember(ClusterConfig{Name: "home"}))
 	for _, c := range []struct {
 		cluster string
@@ -32,7 +32,7 @@ func TestDrainsThatAreRefused(t *testing.T) {
 
 func TestAnotherRegistrationKeepsTheDrain(t *testing.T) {
 	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB,
-		Reports: func() map[string]shard.Report { return nil }}, members: newMembers()}
+		Reports: func() map[string]shard.Report { return nil }}, clusterSet: newClusterSet()}
 	known := store.Cluster{Name: "east", UID: "1", Access: []byte("sealed"), Drained: 30, DrainedSince: 7}
 	next, err := r.registrationOf(api.RegisterRequest{Cluster: "east"}, known, "")
 	if err != nil || next.Drained != 30 || next.DrainedSince != 7 {
@@ -44,7 +44,7 @@ func TestDrainedClusterThatWasNeverReadIsNotPaused(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Draining}})
 	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "home", Drained: 100}}})
-	r := &Registry{Parts: Parts{Store: c.DB}, members: newMembers()}
+	r := &Registry{Parts: Parts{Store: c.DB}, clusterSet: newClusterSet()}
 	r.add(r.newMember(ClusterConfig{Name: "home"}))
 	if err := r.Pause(t.Context(), "home", true); err == nil || !strings.Contains(err.Error(), "never been read") {
 		t.Errorf("got %v, want a refusal", err)

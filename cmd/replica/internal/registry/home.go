@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// HomeConnection returns the connection to the cluster in which Fleetgate was installed. A voter uses the registration
-// of that cluster.
+// HomeConnection returns the connection to the cluster in which Fleetgate was installed. A voter connects with that
+// cluster's registered credentials.
 func (r *Registry) HomeConnection() (to kubeclient.Cluster, err error) {
 	if r.cfg.VoterIn == "" {
 		to.Replica = r.cfg.Pod

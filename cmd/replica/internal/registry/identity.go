@@ -10,13 +10,14 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// identifier assigns identities to directory objects. The cluster's writer proposes what it sees, and the other
-// replicas wait until the same is committed.
+// identifier assigns identities to the objects of a directory cluster. The cluster's writer proposes the objects that
+// it sees. The other replicas wait until identities for the same versions of the objects are committed.
 type identifier struct{ r *Registry }
 
-// identifies reports whether this replica proposes the identities of a cluster's objects. The leader does unless it has
-// named another writer, because a cluster without identities has no shards yet, and so no writer.
-func (r *Registry) identifies(cluster string) bool {
+// proposesIdentities reports whether this replica proposes the identities of a cluster's objects. The leader proposes
+// them unless it has named another writer, because a cluster without identities has no shards yet, and therefore no
+// writer.
+func (r *Registry) proposesIdentities(cluster string) bool {
 	if r.group.IsLeader() {
 		return r.Relay.Reader(cluster) == r.Relay.Self
 	}
@@ -32,11 +33,11 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 	defer retry.Stop()
 	long := time.After(10 * time.Second)
 	for {
-		ids, missing, err := i.known(cluster, seen)
+		ids, missing, err := i.committedIdentities(cluster, seen)
 		if err != nil || len(missing) == 0 {
 			return ids, err
 		}
-		if i.r.identifies(cluster) {
+		if i.r.proposesIdentities(cluster) {
 			for part := range slices.Chunk(missing, 1000) {
 				if _, err := i.r.group.Propose(ctx,
 					store.Command{Identity: &store.IdentityCommand{Cluster: cluster, Now: time.Now().Unix(),
@@ -44,7 +45,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 					return nil, ctx.Err()
 				}
 			}
-			if _, left, err := i.known(cluster, seen); err == nil && len(left) == 0 {
+			if _, left, err := i.committedIdentities(cluster, seen); err == nil && len(left) == 0 {
 				continue
 			}
 		}
@@ -62,8 +63,9 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 	}
 }
 
-// known returns the committed identities of objects, and those objects whose identity is not committed yet.
-func (i identifier) known(cluster string, seen []store.IdentityObservation) (ids []store.Identity,
+// committedIdentities returns the committed identities of the objects in seen, and the objects whose identity is not
+// committed yet.
+func (i identifier) committedIdentities(cluster string, seen []store.IdentityObservation) (ids []store.Identity,
 	missing []store.IdentityObservation, err error) {
 	ids = make([]store.Identity, len(seen))
 	for n, o := range seen {
@@ -71,8 +73,8 @@ func (i identifier) known(cluster string, seen []store.IdentityObservation) (ids
 		if err != nil {
 			return nil, nil, err
 		}
-		if o.SpecHash == "" && !i.r.identifies(cluster) {
-			continue // do not wait: a writer that never saw the object will not delete its identity
+		if o.SpecHash == "" && !i.r.proposesIdentities(cluster) {
+			continue // Do not wait: a writer that never saw the object will not delete its identity.
 		}
 		if ok != (o.SpecHash != "") || id.SpecHash != o.SpecHash {
 			missing = append(missing, o)
@@ -90,7 +92,7 @@ func (i identifier) prune(ctx context.Context, cluster string, exists func(membe
 		i.r.Log.Warn("cannot read the identities of objects, retrying", "cluster", cluster, "err", err)
 		return false
 	}
-	gone := unseen(known, exists)
+	gone := deletedObjects(known, exists)
 	for part := range slices.Chunk(gone, 1000) {
 		if _, err := i.r.group.Propose(ctx, store.Command{Identity: &store.IdentityCommand{Cluster: cluster,
 			Now: time.Now().Unix(), Objects: part}}); err != nil {
@@ -106,8 +108,8 @@ func (i identifier) prune(ctx context.Context, cluster string, exists func(membe
 	return true
 }
 
-// unseen returns the known objects that do not exist, as observations of their absence.
-func unseen(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
+// deletedObjects returns an observation of absence for each known object that no longer exists.
+func deletedObjects(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
 	var out []store.IdentityObservation
 	for _, k := range known {
 		if !exists(member.Ref{Kind: string(k.Kind), Namespace: k.Namespace, Name: k.Name}) {

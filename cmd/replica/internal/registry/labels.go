@@ -17,8 +17,8 @@ import (
 
 const maxLabels = 64
 
-// Label changes the labels of a member cluster, whether that is registered or in the configuration of the replicas.
-func (r *Registry) Label(ctx context.Context, q api.ClusterLabelRequest) (answer api.ClusterAnswer, err error) {
+// ChangeLabels sets and removes labels of a member cluster. It works for both registered and configured clusters.
+func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) (answer api.ClusterAnswer, err error) {
 	entry, stored := r.Store.Cluster(q.Cluster)
 	switch {
 	case !stored && r.Get(q.Cluster) == nil:
@@ -41,7 +41,8 @@ func (r *Registry) Label(ctx context.Context, q api.ClusterLabelRequest) (answer
 	return answer, r.storeCluster(ctx, entry)
 }
 
-// effectsOfLabels names the global policies that a cluster gains and loses with other labels.
+// effectsOfLabels returns a message for each global policy that a cluster gains or loses when its labels change from
+// before to after.
 func (r *Registry) effectsOfLabels(cluster string, before, after labels.Set) (out []string) {
 	state := r.pipe.Assembled()
 	for _, name := range state.GlobalNames() {
@@ -59,7 +60,7 @@ func (r *Registry) effectsOfLabels(cluster string, before, after labels.Set) (ou
 	return out
 }
 
-// setLabels replaces the labels in the entry of a cluster, if they are valid.
+// setLabels validates the labels and stores them in the cluster's entry.
 func (r *Registry) setLabels(entry *store.Cluster, all labels.Set) error {
 	switch {
 	case len(all) == 0:
@@ -78,7 +79,7 @@ func (r *Registry) setLabels(entry *store.Cluster, all labels.Set) error {
 	return nil
 }
 
-// HomeCluster returns the name of the member cluster in which Fleetgate is installed, "" = there is none.
+// HomeCluster returns the name of the member cluster in which Fleetgate is installed, or "" if there is none.
 func (r *Registry) HomeCluster() string {
 	if at := slices.IndexFunc(r.cfg.Clusters, func(c ClusterConfig) bool { return c.InCluster }); at >= 0 &&
 		r.cfg.VoterIn == "" && r.cfg.EdgeOf == "" {

@@ -22,22 +22,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// withdrawal is the removal of a member cluster, or a change of its scope.
-type withdrawal struct {
+// scopeChange is a change of a member cluster's scope, or the removal of the cluster.
+type scopeChange struct {
 	cluster string
 	from    scope.Scope
-	to      *scope.Scope // nil = the cluster is removed
+	to      *scope.Scope // nil if the cluster is removed
 }
 
-// drops reports whether the objects of a namespace are no longer read. "" stands for those without a namespace.
-func (w withdrawal) drops(cluster, namespace string) bool {
+// dropsNamespace reports whether the objects of a namespace are no longer read after the change. An empty namespace
+// means the cluster-scoped objects.
+func (w scopeChange) dropsNamespace(cluster, namespace string) bool {
 	return cluster == w.cluster && (w.to == nil || namespace != "" && !w.to.Reads(namespace))
 }
 
-// Losses returns what a removal or a new scope of a member cluster would take out of service. It changes nothing.
+// Losses returns the objects that would be affected if a member cluster were removed or given a new scope. It changes
+// nothing.
 func (r *Registry) Losses(_ context.Context, q api.LossesRequest) (answer api.ClusterAnswer, err error) {
 	entry, _ := r.Store.Cluster(q.Cluster)
-	w := withdrawal{cluster: q.Cluster, from: entry.Scope, to: q.Scope}
+	w := scopeChange{cluster: q.Cluster, from: entry.Scope, to: q.Scope}
 	exporters := map[[2]string][]string{} // by namespace and name of a Service
 	for _, k := range r.pipe.Exports() {
 		service := [2]string{k.Namespace, k.Name}
@@ -61,9 +63,9 @@ func (r *Registry) Losses(_ context.Context, q api.LossesRequest) (answer api.Cl
 	return answer, nil
 }
 
-// lossOf returns the effect of a withdrawal on one object, which is "" if there is none.
-func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]string) (api.Loss, error) {
-	if kind, _, name := translate.ObjectOf(k); kind == record.AccessPolicy && w.drops(k.Cluster, k.Namespace) {
+// lossOf returns the effect of a scope change on one object. The Effect field is empty if the object is unaffected.
+func (r *Registry) lossOf(w scopeChange, k record.Key, exporters map[[2]string][]string) (api.Loss, error) {
+	if kind, _, name := translate.ObjectOf(k); kind == record.AccessPolicy && w.dropsNamespace(k.Cluster, k.Namespace) {
 		served, _ := r.pipe.Assembled().InEffect("", record.Key{Kind: record.KindGlobal, Name: name})
 		if rollout, ok := served.Value.(*record.GlobalRollout); ok && rollout.Source == k {
 			return api.Loss{Effect: api.Lifted}, nil
@@ -73,7 +75,7 @@ func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]
 	switch {
 	case len(served)+len(lost) == 0:
 		return api.Loss{}, nil
-	case w.drops(k.Cluster, k.Namespace) || len(served) == 0:
+	case w.dropsNamespace(k.Cluster, k.Namespace) || len(served) == 0:
 		return api.Loss{Effect: api.NotServed}, nil
 	}
 	rec, err := r.Store.Get(k)
@@ -84,9 +86,11 @@ func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]
 	for _, ref := range rec.Cur.Refs {
 		kind, namespace, name := translate.ObjectOf(ref)
 		what, by := kind+" "+namespace+"/"+name, exporters[[2]string{namespace, name}]
-		left := slices.DeleteFunc(slices.Clone(by), func(cluster string) bool { return w.drops(cluster, namespace) })
+		left := slices.DeleteFunc(slices.Clone(by), func(cluster string) bool {
+			return w.dropsNamespace(cluster, namespace)
+		})
 		imported := kinds.Named(kind).Is(kinds.Imported) && len(left) < len(by)
-		if w.drops(ref.Cluster, ref.Namespace) || imported && len(left) == 0 {
+		if w.dropsNamespace(ref.Cluster, ref.Namespace) || imported && len(left) == 0 {
 			lost[what] = true
 		} else if imported {
 			fewer[what] = true
@@ -105,12 +109,12 @@ func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]
 	return api.Loss{}, nil
 }
 
-// parentsOf returns the Gateways that serve an object now: those that remain after a withdrawal, and those that do not.
-// A Gateway serves itself.
-func (r *Registry) parentsOf(w withdrawal, k record.Key) (remaining, lost map[string]bool) {
+// parentsOf returns the Gateways that currently serve an object, split by whether they remain after the scope change. A
+// Gateway counts as its own parent.
+func (r *Registry) parentsOf(w scopeChange, k record.Key) (remaining, lost map[string]bool) {
 	remaining, lost = map[string]bool{}, map[string]bool{}
 	add := func(cluster, namespace, name string) {
-		if what := "Gateway " + namespace + "/" + name; w.drops(cluster, namespace) {
+		if what := "Gateway " + namespace + "/" + name; w.dropsNamespace(cluster, namespace) {
 			lost[what] = true
 		} else {
 			remaining[what] = true
@@ -136,14 +140,14 @@ func (r *Registry) parentsOf(w withdrawal, k record.Key) (remaining, lost map[st
 	return remaining, lost
 }
 
-// abandoned returns the objects whose statuses are no longer written after a withdrawal: those that are no longer
-// served, and those that still are. Gateways come first.
-func (r *Registry) abandoned(w withdrawal) (dropped, served []event.Ref) {
+// abandonedObjects returns the objects whose statuses Fleetgate stops writing after the scope change. The objects in
+// dropped are no longer served; the objects in served still are. Gateways come first in both lists.
+func (r *Registry) abandonedObjects(w scopeChange) (dropped, served []event.Ref) {
 	if w.from.ReadOnly {
 		return nil, nil
 	}
-	for _, o := range r.served(w.cluster) {
-		if w.drops(w.cluster, o.Namespace) {
+	for _, o := range r.servedObjects(w.cluster) {
+		if w.dropsNamespace(w.cluster, o.Namespace) {
 			dropped = append(dropped, o)
 		} else if w.to.ReadOnly {
 			served = append(served, o)
@@ -158,11 +162,12 @@ func gatewaysFirst(all []event.Ref) []event.Ref {
 	return append(gateways, slices.DeleteFunc(all, isGateway)...)
 }
 
-// finalStatusTimeout bounds how long final statuses are written. With cleanUpTimeout, it is less than the time that a
-// request to the leader may take.
+// finalStatusTimeout limits the time for writing final statuses. Its sum with cleanUpTimeout is less than the timeout
+// of a request to the leader.
 const finalStatusTimeout = 25 * time.Second
 
-// writeFinalStatuses gives objects their last status. Their writer must have stopped writing them.
+// writeFinalStatuses writes the last status that the objects get from Fleetgate. The cluster's writer must already have
+// stopped updating them.
 func (r *Registry) writeFinalStatuses(ctx context.Context, to *kube.Source, objects []event.Ref,
 	e status.Ending) error {
 	ctx, cancel := context.WithTimeout(ctx, finalStatusTimeout)
@@ -171,18 +176,19 @@ func (r *Registry) writeFinalStatuses(ctx context.Context, to *kube.Source, obje
 	return to.ChangeStatuses(ctx, objects, e.Final)
 }
 
-// rescope commits a registration with another scope, and then writes what it may not write in the new one: the final
-// statuses and, in a cluster that has become read-only, the removal of our finalizers. It returns what it could not do.
-func (r *Registry) rescope(ctx context.Context, from scope.Scope, next store.Cluster) (notes []string, err error) {
+// changeScope commits a registration with a new scope. It then uses the old scope for the writes that the new scope
+// forbids: it writes the final statuses and, if the cluster has become read-only, removes Fleetgate's finalizers. It
+// returns a note for each write that failed.
+func (r *Registry) changeScope(ctx context.Context, from scope.Scope, next store.Cluster) (notes []string, err error) {
 	to := next.Scope
-	dropped, served := r.abandoned(withdrawal{cluster: next.Name, from: from, to: &to})
+	dropped, served := r.abandonedObjects(scopeChange{cluster: next.Name, from: from, to: &to})
 	release := to.ReadOnly && !from.ReadOnly
 	if err := r.storeCluster(ctx, next); err != nil || len(dropped) == 0 && !release {
 		return nil, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	r.stopWriting(ctx, r.Relay.Reader(next.Name)) // from here on its writer keeps to the new scope
-	note := r.noteIn(&notes, next.Name)
+	r.awaitWriterSync(ctx, r.Relay.Reader(next.Name)) // From here on, the writer uses the new scope.
+	note := r.cleanUpReporter(&notes, next.Name)
 	next.Scope = from
 	c, err := r.openClients(ctx, next)
 	if err != nil {
@@ -191,23 +197,23 @@ func (r *Registry) rescope(ctx context.Context, from scope.Scope, next store.Clu
 	}
 	source := c.Source.(*kube.Source)
 	if release {
-		note(finalizersRemain, source.Release(ctx, r.cfg.ControllerNames))
+		note(noteFinalizersRemain, source.Release(ctx, r.cfg.ControllerNames))
 	}
-	note(statusesRemain, r.writeFinalStatuses(ctx, source, dropped, status.Ending{
+	note(noteStatusesRemain, r.writeFinalStatuses(ctx, source, dropped, status.Ending{
 		Message: fmt.Sprintf("Fleetgate no longer reads this namespace of member cluster %s", next.Name)}))
-	note(statusesRemain, r.writeFinalStatuses(ctx, source, served, status.Ending{Served: true,
+	note(noteStatusesRemain, r.writeFinalStatuses(ctx, source, served, status.Ending{Served: true,
 		Message: "Fleetgate only reads this cluster, and no longer updates this status: see fleetgate status"}))
 	return notes, nil
 }
 
-// What remains in a cluster if it cannot be cleaned up.
+// These notes tell the user what remains in a cluster after a failed clean-up.
 const (
-	finalizersRemain = "its GatewayClasses may still have Fleetgate's finalizer; remove it with kubectl edit"
-	statusesRemain   = "some of its objects keep a status that is no longer true"
+	noteFinalizersRemain = "its GatewayClasses may still have Fleetgate's finalizer; remove it with kubectl edit"
+	noteStatusesRemain   = "some of its objects keep a status that is no longer true"
 )
 
-// noteIn returns a function that logs an error of a clean-up, and adds it to notes.
-func (r *Registry) noteIn(notes *[]string, cluster string) func(what string, err error) {
+// cleanUpReporter returns a function that logs a clean-up error and appends it to notes.
+func (r *Registry) cleanUpReporter(notes *[]string, cluster string) func(what string, err error) {
 	return func(what string, err error) {
 		if err != nil {
 			r.Log.Warn("cannot clean up a member cluster", "cluster", cluster, "what", what, "err", err)

@@ -19,20 +19,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// openSources creates the source of every configured member cluster, before anything uses them. None connects yet.
+// openSources creates the source of every configured member cluster, before anything uses the sources. It does not
+// connect to any cluster.
 func (r *Registry) openSources() error {
 	for _, config := range r.cfg.Clusters {
 		c, err := r.openMember(config)
 		if err != nil {
 			return fmt.Errorf("member cluster %s: %w", config.Name, err)
 		}
-		r.members.add(c)
+		r.clusterSet.add(c)
 	}
 	return nil
 }
 
-// openMember returns a member cluster with its source: a directory of manifests, the API server that a kubeconfig
-// names, or that of the cluster in which this replica runs.
+// openMember returns a member cluster with its source. The source is a directory of manifests, the API server that a
+// kubeconfig names, or the API server of the cluster in which this replica runs.
 func (r *Registry) openMember(config ClusterConfig) (*Cluster, error) {
 	c := r.newMember(config)
 	if len(c.Dirs) > 0 {
@@ -46,8 +47,8 @@ func (r *Registry) openMember(config ClusterConfig) (*Cluster, error) {
 		Connect: kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context)})
 }
 
-// connect gives a member cluster the clients for its API server. An existing source is kept, since it knows what it has
-// already delivered.
+// connect creates the clients for a member cluster's API server. It keeps an existing source, because the source
+// remembers which objects it has already delivered.
 func (r *Registry) connect(c *Cluster, to kubeclient.Cluster) (err error) {
 	to.Name, to.Replica, to.Logger, to.Scope = c.Name, r.cfg.Pod, r.Log, c.Scope
 	to.MaxObjects, to.MaxBytes = r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
@@ -60,22 +61,22 @@ func (r *Registry) connect(c *Cluster, to kubeclient.Cluster) (err error) {
 		present.SetScope(c.Scope)
 		return nil
 	}
-	c.Source, err = kube.New(to, r.Hold)
+	c.Source, err = kube.New(to, r.MayAddFinalizer)
 	return err
 }
 
 // Request returns a function that requests Secrets and ConfigMaps of a cluster, or nil if its source delivers every
 // object without a request.
 func (r *Registry) Request(cluster string) func(added, dropped []event.Ref) {
-	if !r.SlicesFollow(cluster) {
+	if !r.CreatesEndpointSlices(cluster) {
 		return nil
 	}
-	return func(added, dropped []event.Ref) { r.members.want(cluster, added, dropped) }
+	return func(added, dropped []event.Ref) { r.clusterSet.requestObjects(cluster, added, dropped) }
 }
 
-// SlicesFollow reports whether a cluster creates EndpointSlices itself. One with an API server does; those in a
-// directory are written by its author.
-func (r *Registry) SlicesFollow(cluster string) bool {
+// CreatesEndpointSlices reports whether a cluster creates EndpointSlices for its Services. A cluster with an API server
+// does. In a directory cluster, the user writes the EndpointSlices.
+func (r *Registry) CreatesEndpointSlices(cluster string) bool {
 	_, isDirectory := r.Source(cluster).(*directory.Source)
 	return !isDirectory
 }
@@ -99,7 +100,8 @@ func (r *Registry) IsFollowing(cluster string) bool {
 	return ok && s.Connected()
 }
 
-// Heard implements serving.Config.Heard. Only an API server can be lost without notice.
+// Heard implements serving.Config.Heard: it returns the last time at which a cluster's changes are known to have
+// reached this replica. For a directory, that is now, because only the connection to an API server can fail unnoticed.
 func (r *Registry) Heard(ctx context.Context, cluster string) time.Time {
 	c := r.Get(cluster)
 	if c == nil {
@@ -125,7 +127,8 @@ func (r *Registry) Relist(ctx context.Context, cluster string, place record.Plac
 	})
 }
 
-// withSource calls f with the source of a cluster, and with a context that also ends when the cluster leaves.
+// withSource calls f with the source of a cluster, and with a context that is also canceled when the cluster is
+// removed.
 func withSource[S any](ctx context.Context, c *Cluster, f func(context.Context, S) error) error {
 	if c == nil {
 		return errors.New("this replica does not have that member cluster")
@@ -136,7 +139,7 @@ func withSource[S any](ctx context.Context, c *Cluster, f func(context.Context, 
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.life, cancel)()
+	defer context.AfterFunc(c.lifetime, cancel)()
 	return f(ctx, s)
 }
 
@@ -153,7 +156,7 @@ const restartDelay = 10 * time.Second
 // known state of that cluster is still served, and the source is restarted.
 func (r *Registry) KeepFollowing(ctx context.Context, c *Cluster) {
 	follow := func() error {
-		return contain.Call(r.Log, "reading member cluster "+c.Name, func() error { return r.follow(ctx, c) })
+		return contain.Call(r.Log, "reading member cluster "+c.Name, func() error { return r.followCluster(ctx, c) })
 	}
 	restartUntilDone(ctx, restartDelay, follow, func(err error) {
 		c.failure.Store(new(fmt.Sprintf("its source stopped and is restarted: %v", err)))
@@ -161,7 +164,8 @@ func (r *Registry) KeepFollowing(ctx context.Context, c *Cluster) {
 	})
 }
 
-// restartUntilDone runs a function that should not return before ctx is done, and restarts it after wait if it does.
+// restartUntilDone calls run, which should not return before ctx is done. If run returns early, restartUntilDone calls
+// failed, pauses for wait, and calls run again.
 func restartUntilDone(ctx context.Context, wait time.Duration, run func() error, failed func(error)) {
 	for {
 		err := run()
@@ -188,7 +192,7 @@ func (c *Cluster) Problems() []member.Problem {
 	return out
 }
 
-// recordsOf returns the records of the objects that changed.
+// recordsOf returns the record keys of the objects that the events changed.
 func recordsOf(cluster string, events []event.Event) (keys []record.Key) {
 	for _, e := range events {
 		if k, ok := translate.RecordOf(cluster, e); ok {
@@ -198,8 +202,8 @@ func recordsOf(cluster string, events []event.Event) (keys []record.Key) {
 	return keys
 }
 
-// served returns the objects of a cluster that are currently served.
-func (r *Registry) served(cluster string) (out []event.Ref) {
+// servedObjects returns the objects of a cluster that are currently served.
+func (r *Registry) servedObjects(cluster string) (out []event.Ref) {
 	for _, k := range r.pipe.ObjectsIn(cluster) {
 		kind, namespace, name := translate.ObjectOf(k)
 		out = append(out, event.Ref{Kind: kind, Namespace: namespace, Name: name})
@@ -207,20 +211,20 @@ func (r *Registry) served(cluster string) (out []event.Ref) {
 	return out
 }
 
-// follow runs a member cluster's source until ctx is done.
-func (r *Registry) follow(ctx context.Context, c *Cluster) error {
+// followCluster runs a member cluster's source until ctx is done.
+func (r *Registry) followCluster(ctx context.Context, c *Cluster) error {
 	cluster := c.Name
-	if r.pipe != nil { // After a start, proxies get the CPU first, and Expect needs the cluster's records.
+	if r.pipe != nil { // After a start, serving proxies gets the CPU first. Also, Expect needs the cluster's records.
 		if err := r.pipe.AwaitCluster(ctx, cluster, 0); err != nil {
 			return err
 		}
 	}
 	files, isDirectory := c.Source.(*directory.Source)
-	if s, ok := c.Source.(*kube.Source); ok && r.cfg.EdgeOf == "" { // an edge replica deletes nothing
-		s.Expect(r.served(cluster))
+	if s, ok := c.Source.(*kube.Source); ok && r.cfg.EdgeOf == "" { // An edge replica deletes nothing.
+		s.Expect(r.servedObjects(cluster))
 	}
 	pruned := !isDirectory // only directory objects get their identities from the group
-	err := run(ctx, c.Source, func(events []event.Event, synced bool, marks record.Marks) {
+	err := runSource(ctx, c.Source, func(events []event.Event, synced bool, marks record.Marks) {
 		c.failure.Store(nil)
 		c.demand.events.Add(uint64(len(events)))
 		if c.deliver != nil {
@@ -228,12 +232,12 @@ func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 		} else {
 			r.manager.ObserveMarked(cluster, events, synced, marks)
 		}
-		r.Observed()
+		r.OnEvents()
 		if !isDirectory {
 			r.TouchStatus(recordsOf(cluster, events)) // another client may have changed the status
 			return
 		}
-		if synced && !pruned && r.identifies(cluster) && len(c.Source.Problems()) == 0 {
+		if synced && !pruned && r.proposesIdentities(cluster) && len(c.Source.Problems()) == 0 {
 			pruned = identifier{r}.prune(ctx, cluster, files.Has)
 		}
 	})
@@ -243,8 +247,8 @@ func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 	return err
 }
 
-// run runs a source, with its marks if it has any.
-func run(ctx context.Context, source member.Source, sink func([]event.Event, bool, record.Marks)) error {
+// runSource runs a source, and passes its events to sink, together with its watermarks if the source has any.
+func runSource(ctx context.Context, source member.Source, sink func([]event.Event, bool, record.Marks)) error {
 	if s, ok := source.(member.Marking); ok {
 		return s.RunMarked(ctx, sink)
 	}

@@ -23,134 +23,137 @@ import (
 // Cluster is a member cluster that this replica reads.
 type Cluster struct {
 	ClusterConfig
-	authority      []byte // PEM certificate of the CA of the cluster's edge replicas, nil = it has none
-	Source         member.Source
-	Infrastructure *provision.Client         // nil = Fleetgate runs nothing there: it is a directory, or only read
+	edgeCA []byte // PEM certificate of the edge replicas' CA; nil without edge replicas
+	Source member.Source
+	// Infrastructure is nil if Fleetgate runs nothing in the cluster, because it is a directory or read-only.
+	Infrastructure *provision.Client
 	deliver        func([]event.Event, bool) // see DeliverTo
-	demand         *demand
+	demand         *readDemand
 
-	// the cluster's registration, nil = the cluster is in the configuration of this replica
-	registration atomic.Pointer[store.Cluster]
-	renewed      chan struct{} // receives after registration has changed
+	// registration is the cluster's entry in the store. It is nil if the cluster comes from this replica's
+	// configuration.
+	registration        atomic.Pointer[store.Cluster]
+	registrationChanged chan struct{} // signaled after registration has changed
 
-	life    context.Context // ends when the cluster leaves
-	leave   context.CancelFunc
-	running sync.WaitGroup // tasks that run for the cluster
+	lifetime    context.Context // canceled when the cluster is removed
+	endLifetime context.CancelFunc
+	tasks       sync.WaitGroup // counts the tasks that run for the cluster
 
-	Provisioner atomic.Pointer[fleet.Provisioner]   // while this replica is its writer
-	Rollout     atomic.Pointer[api.Rollout]         // while this replica leads; nil = its fleets are up to date
-	Backends    atomic.Pointer[xbackend.Controller] // while this replica is its writer
-	unconnected atomic.Pointer[[]fleet.RunningPod]  // the same; see watchUnconnected
-	stuck       atomic.Pointer[[]string]            // the same
+	Provisioner     atomic.Pointer[fleet.Provisioner]   // set while this replica is the cluster's writer
+	Rollout         atomic.Pointer[api.Rollout]         // set on the leader; nil if the fleets are up to date
+	Backends        atomic.Pointer[xbackend.Controller] // set while this replica is the cluster's writer
+	unconnectedPods atomic.Pointer[[]fleet.RunningPod]  // set on the writer by watchUnconnected
+	stuckPods       atomic.Pointer[[]string]            // set on the writer by watchUnconnected
 
-	answered atomic.Pointer[time.Time] // see Registry.Answered
-	asking   atomic.Bool
+	lastAnswer atomic.Pointer[time.Time] // see Registry.LastAnswer
+	probing    atomic.Bool
 
-	failure atomic.Pointer[string] // why the source ended although it should run, nil = it runs
-	warning atomic.Pointer[string] // what its writer could not do for the cluster, nil = nothing
+	failure atomic.Pointer[string] // why the source stopped unexpectedly; nil while it runs
+	warning atomic.Pointer[string] // why a task for the cluster has failed; nil if none has
 }
 
 func (r *Registry) newMember(c ClusterConfig) *Cluster {
 	life, leave := context.WithCancel(context.Background())
-	return &Cluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave, demand: &demand{}}
+	return &Cluster{ClusterConfig: c, registrationChanged: make(chan struct{}, 1), lifetime: life, endLifetime: leave,
+		demand: &readDemand{}}
 }
 
-// members holds the member clusters that this replica reads: those of its configuration, and those that are registered.
-type members struct {
-	mu      sync.Mutex
-	all     map[string]*Cluster
-	wanted  map[string]map[event.Ref]bool // by cluster: see want
-	changed chan struct{}                 // closed and replaced when a cluster joins
+// clusterSet holds the member clusters that this replica reads, both configured and registered.
+type clusterSet struct {
+	mu           sync.Mutex
+	byName       map[string]*Cluster
+	requested    map[string]map[event.Ref]bool // by cluster; see requestObjects
+	clusterAdded chan struct{}                 // closed and replaced when a cluster is added
 }
 
-func newMembers() *members {
-	return &members{all: map[string]*Cluster{}, wanted: map[string]map[event.Ref]bool{},
-		changed: make(chan struct{})}
+func newClusterSet() *clusterSet {
+	return &clusterSet{byName: map[string]*Cluster{}, requested: map[string]map[event.Ref]bool{},
+		clusterAdded: make(chan struct{})}
 }
 
 // add adds a member cluster.
-func (m *members) add(c *Cluster) {
+func (m *clusterSet) add(c *Cluster) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.all[c.Name] = c
-	if s, ok := c.Source.(member.OnDemandSource); ok && m.wanted[c.Name] != nil {
-		s.Want(slices.Collect(maps.Keys(m.wanted[c.Name])))
+	m.byName[c.Name] = c
+	if s, ok := c.Source.(member.OnDemandSource); ok && m.requested[c.Name] != nil {
+		s.Want(slices.Collect(maps.Keys(m.requested[c.Name])))
 	}
-	close(m.changed)
-	m.changed = make(chan struct{})
+	close(m.clusterAdded)
+	m.clusterAdded = make(chan struct{})
 }
 
 // remove removes a member cluster. It returns once all tasks of the cluster have ended.
-func (m *members) remove(c *Cluster) {
+func (m *clusterSet) remove(c *Cluster) {
 	m.mu.Lock()
-	delete(m.all, c.Name)
-	delete(m.wanted, c.Name)
+	delete(m.byName, c.Name)
+	delete(m.requested, c.Name)
 	m.mu.Unlock()
-	c.leave()
-	c.running.Wait()
+	c.endLifetime()
+	c.tasks.Wait()
 }
 
 // Get returns a member cluster, or nil if there is none of this name.
-func (m *members) Get(name string) *Cluster {
+func (m *clusterSet) Get(name string) *Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.all[name]
+	return m.byName[name]
 }
 
 // List returns all member clusters, sorted by name.
-func (m *members) List() []*Cluster {
+func (m *clusterSet) List() []*Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.SortedFunc(maps.Values(m.all), func(a, b *Cluster) int {
+	return slices.SortedFunc(maps.Values(m.byName), func(a, b *Cluster) int {
 		return strings.Compare(a.Name, b.Name)
 	})
 }
 
-// want changes which Secrets and ConfigMaps of a cluster are requested. The cluster may join later: its shards are in
-// the store before this replica has opened it.
-func (m *members) want(cluster string, added, dropped []event.Ref) {
+// requestObjects changes which Secrets and ConfigMaps are requested from a cluster. The cluster may be added later,
+// because its shards are in the store before this replica has opened it.
+func (m *clusterSet) requestObjects(cluster string, added, dropped []event.Ref) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, ref := range dropped {
-		delete(m.wanted[cluster], ref)
+		delete(m.requested[cluster], ref)
 	}
 	for _, ref := range added {
-		if m.wanted[cluster] == nil {
-			m.wanted[cluster] = map[event.Ref]bool{}
+		if m.requested[cluster] == nil {
+			m.requested[cluster] = map[event.Ref]bool{}
 		}
-		m.wanted[cluster][ref] = true
+		m.requested[cluster][ref] = true
 	}
-	if c := m.all[cluster]; c != nil {
+	if c := m.byName[cluster]; c != nil {
 		if s, ok := c.Source.(member.Requester); ok {
 			s.Request(added, dropped)
 		}
 	}
 }
 
-// Each runs a function for every member cluster, including those that join later, until the cluster leaves or ctx is
-// done. It returns after all these functions have.
-func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster)) {
+// Each calls run in a new goroutine for every member cluster, including clusters that are added later. The context of a
+// call ends when its cluster is removed or ctx is done. Each returns after ctx is done and all calls have returned.
+func (m *clusterSet) Each(ctx context.Context, run func(context.Context, *Cluster)) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	started := map[*Cluster]bool{}
 	for {
 		m.mu.Lock()
-		changed := m.changed
-		for _, c := range m.all {
+		changed := m.clusterAdded
+		for _, c := range m.byName {
 			if started[c] {
 				continue
 			}
 			started[c] = true
-			c.running.Add(1)
+			c.tasks.Add(1)
 			running.Go(func() {
-				defer c.running.Done()
+				defer c.tasks.Done()
 				ctx, cancel := context.WithCancel(ctx)
 				defer cancel()
-				defer context.AfterFunc(c.life, cancel)()
+				defer context.AfterFunc(c.lifetime, cancel)()
 				contain.Keep(ctx, nil, "serving member cluster "+c.Name, func(ctx context.Context) { run(ctx, c) })
 			})
 		}
-		maps.DeleteFunc(started, func(c *Cluster, _ bool) bool { return m.all[c.Name] != c })
+		maps.DeleteFunc(started, func(c *Cluster, _ bool) bool { return m.byName[c.Name] != c })
 		m.mu.Unlock()
 		select {
 		case <-ctx.Done():
@@ -160,12 +163,12 @@ func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster))
 	}
 }
 
-// DeliverTo passes the events of the cluster to a function, in place of the shard manager. It must be called before
-// the cluster is followed.
+// DeliverTo makes the cluster deliver its events to f instead of the shard manager. It must be called before the
+// cluster's source is started.
 func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.deliver = f }
 
-// Provisioning returns the cluster's provisioner, or nil unless this replica runs its fleets. c may be nil.
-func (c *Cluster) Provisioning() *fleet.Provisioner {
+// ActiveProvisioner returns the cluster's provisioner, or nil unless this replica runs its fleets. c may be nil.
+func (c *Cluster) ActiveProvisioner() *fleet.Provisioner {
 	if c == nil {
 		return nil
 	}
@@ -180,11 +183,12 @@ func (c *Cluster) RunsFleets(namespace string) bool {
 	return c.Infrastructure != nil && c.Scope.RunsFleets(namespace)
 }
 
-// Trusted returns the CA certificates that the pods of fleets trust: the group's and, if the cluster has edge replicas,
-// theirs too. While a fleet moves from one to the other, its pods may connect to either.
-func (c *Cluster) Trusted(group []byte) []byte {
-	if c.authority == nil {
+// TrustedCAs returns the CA certificates that the cluster's Envoy pods trust: the group's CA, and the edge replicas' CA
+// if the cluster has edge replicas. While a fleet moves between the group and the edge replicas, its pods may connect
+// to either.
+func (c *Cluster) TrustedCAs(group []byte) []byte {
+	if c.edgeCA == nil {
 		return group
 	}
-	return slices.Concat(bytes.TrimSpace(group), []byte("\n"), c.authority)
+	return slices.Concat(bytes.TrimSpace(group), []byte("\n"), c.edgeCA)
 }

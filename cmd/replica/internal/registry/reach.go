@@ -14,23 +14,24 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// Reach holds where the Envoys of member clusters reach the group, unless their cluster has addresses of its own.
-type Reach struct {
+// GroupAddresses holds the default addresses at which Envoys reach the group. A member cluster may override them.
+type GroupAddresses struct {
 	XDS, Certificates  string // --fleet-xds and --fleet-certificates
 	CertificatesListen string
 }
 
-// At returns where the Envoys of a member cluster reach xDS and certificates. "" stands for the defaults.
-func (r Reach) At(xds, certificates string) (string, string) {
+// At returns the xDS and certificate addresses for the Envoys of a member cluster. The arguments are the cluster's own
+// addresses; At replaces an empty argument with its default.
+func (r GroupAddresses) At(xds, certificates string) (string, string) {
 	if xds == "" {
 		return r.XDS, cmp.Or(certificates, r.Certificates)
 	}
 	return xds, cmp.Or(certificates, r.CertificatesBeside(xds))
 }
 
-// CertificatesBeside returns the default address of the certificate port: the host of xDS, with the port of
+// CertificatesBeside returns the default address of the certificate port: the host of the xds address, with the port of
 // --certificates-listen.
-func (r Reach) CertificatesBeside(xds string) string {
+func (r GroupAddresses) CertificatesBeside(xds string) string {
 	host, _, _ := net.SplitHostPort(xds)
 	_, port, _ := net.SplitHostPort(r.CertificatesListen)
 	return net.JoinHostPort(host, port)
@@ -48,9 +49,9 @@ func CheckHostPort(s string) error {
 	return nil
 }
 
-// InsideCluster reports whether an address is the name of a Service, or of a pod behind one, that only its own cluster
-// resolves.
-func InsideCluster(address string) bool {
+// IsClusterLocal reports whether an address resolves only inside its own cluster, because it names a Service or a pod
+// behind a Service.
+func IsClusterLocal(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	labels := strings.Split(host, ".")
 	i := slices.Index(labels, "svc")
@@ -60,16 +61,17 @@ func InsideCluster(address string) bool {
 // UsesEdgeReplicas reports whether the Envoys of a cluster use edge replicas, as opposed to a voter or the group.
 func UsesEdgeReplicas(c store.Cluster) bool { return c.Edge != nil && len(c.Edge.Authority) > 0 }
 
-// maxAuthority limits the size of a CA certificate in bytes.
-const maxAuthority = 16 << 10
+// maxAuthorityBytes limits the size of a CA certificate.
+const maxAuthorityBytes = 16 << 10
 
-// CheckOffer returns an error for an offer that no proxy could use.
-func CheckOffer(e store.Edge) error {
+// ValidateEdge returns an error if proxies could not use the addresses or the CA certificate that edge replicas
+// advertise.
+func ValidateEdge(e store.Edge) error {
 	if err := errors.Join(CheckHostPort(e.XDS), CheckHostPort(e.Certificates)); err != nil {
 		return fmt.Errorf("edge replicas cannot be reached: %w: correct their --fleet-xds", err)
 	}
 	block, _ := pem.Decode(e.Authority)
-	if block == nil || len(e.Authority) > maxAuthority {
+	if block == nil || len(e.Authority) > maxAuthorityBytes {
 		return errors.New("the CA certificate of edge replicas (--proxy-ca) is not in PEM format")
 	}
 	if _, err := x509.ParseCertificate(block.Bytes); err != nil {

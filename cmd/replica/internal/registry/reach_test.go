@@ -17,7 +17,7 @@ func TestInsideCluster(t *testing.T) {
 		"fleetgate.fleetgate-system.svc.clusterset.local:17000":      false,
 		"203.0.113.1:17000": false, "svc.example.com:17000": false, "eu.svc.example.com:17000": false,
 	} {
-		if InsideCluster(address) != want {
+		if IsClusterLocal(address) != want {
 			t.Errorf("%s: %v", address, !want)
 		}
 	}
@@ -34,7 +34,7 @@ func TestOffersThatAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	good := store.Edge{XDS: "edge:18000", Certificates: "edge:18001", Authority: authority}
-	if err := CheckOffer(good); err != nil {
+	if err := ValidateEdge(good); err != nil {
 		t.Errorf("a good offer: %v", err)
 	}
 	for name, spoil := range map[string]func(*store.Edge){
@@ -44,7 +44,7 @@ func TestOffersThatAreRefused(t *testing.T) {
 	} {
 		bad := good
 		spoil(&bad)
-		if CheckOffer(bad) == nil {
+		if ValidateEdge(bad) == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}

@@ -26,9 +26,9 @@ func (r *Registry) Register(ctx context.Context, q api.RegisterRequest) (api.Clu
 	return r.registerCluster(ctx, q, "")
 }
 
-// registerCluster registers a member cluster, or replaces the credentials of a registered one. It connects to the
-// cluster first, so that credentials that do not work never replace working ones. origin is the object or file that
-// declares the cluster, or "" if a user registers it.
+// registerCluster registers a member cluster, or replaces the credentials of a registered cluster. It connects to the
+// cluster first, so that broken credentials never replace working credentials. origin is the object or file that
+// declares the cluster, or "" if a user registers the cluster.
 func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, origin string) (answer api.ClusterAnswer,
 	err error) {
 	known, _ := r.Store.Cluster(q.Cluster)
@@ -37,7 +37,7 @@ func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, o
 		return answer, err
 	}
 	if q.DryRun {
-		return r.preview(ctx, known, next, q.XDS != ""), nil
+		return r.previewRegistration(ctx, known, next, q.XDS != ""), nil
 	}
 	access, err := kubeclient.ParseKubeconfig([]byte(q.Kubeconfig))
 	if err != nil {
@@ -54,12 +54,12 @@ func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, o
 	if !known.Registered() || known.Scope.Equal(next.Scope) || group.IsDryRun(ctx) {
 		return answer, r.storeCluster(ctx, next)
 	}
-	answer.Notes, err = r.rescope(ctx, known.Scope, next)
+	answer.Notes, err = r.changeScope(ctx, known.Scope, next)
 	return answer, err
 }
 
-// registrationOf returns the registration that a request asks for, without its credentials. What a user's request
-// leaves out is kept, whereas a declaration is complete.
+// registrationOf returns the registration that a request asks for, without credentials. If a user's request omits a
+// setting, the current value is kept. A declaration replaces all settings.
 func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, origin string) (next store.Cluster,
 	err error) {
 	next = known
@@ -82,22 +82,25 @@ func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, or
 	if len(q.Addresses) > 0 || !known.Registered() {
 		next.Addresses = q.Addresses
 	}
-	if c := r.Get(q.Cluster); c != nil && c.InCluster { // its Envoys use the replicas there, whoever leads
+	// The home cluster's Envoys use its local replicas, whichever replica is the leader.
+	if c := r.Get(q.Cluster); c != nil && c.InCluster {
 		next.XDS, next.Certificates, next.Addresses, next.Home = c.XDS, c.Certificates, c.Addresses, true
 	}
 	if q.EdgeXDS != "" && !known.Registered() {
-		next.Edge = &store.Edge{XDS: q.EdgeXDS, Certificates: r.cfg.Reach.CertificatesBeside(q.EdgeXDS),
+		next.Edge = &store.Edge{XDS: q.EdgeXDS, Certificates: r.cfg.GroupAddresses.CertificatesBeside(q.EdgeXDS),
 			Authority: q.EdgeAuthority}
-		err = CheckOffer(*next.Edge)
+		err = ValidateEdge(*next.Edge)
 	}
 	return next, err
 }
 
-// preview returns the answer to a dry run. If the request names an xDS address, it tries whether that works.
-func (r *Registry) preview(ctx context.Context, known, next store.Cluster, named bool) (answer api.ClusterAnswer) {
-	answer.After.XDS, answer.After.Certificates = r.cfg.Reach.At(next.XDS, next.Certificates)
+// previewRegistration returns the answer to a dry run. If the request names an xDS address, it tests whether a replica
+// answers there.
+func (r *Registry) previewRegistration(ctx context.Context, known, next store.Cluster,
+	named bool) (answer api.ClusterAnswer) {
+	answer.After.XDS, answer.After.Certificates = r.cfg.GroupAddresses.At(next.XDS, next.Certificates)
 	if known.Registered() {
-		answer.Before.XDS, answer.Before.Certificates = r.cfg.Reach.At(known.XDS, known.Certificates)
+		answer.Before.XDS, answer.Before.Certificates = r.cfg.GroupAddresses.At(known.XDS, known.Certificates)
 	}
 	if !named || answer.After.XDS == answer.Before.XDS || !canDial(answer.After.XDS) {
 		return answer
@@ -109,7 +112,7 @@ func (r *Registry) preview(ctx context.Context, known, next store.Cluster, named
 	return answer
 }
 
-// setAccess seals credentials into a cluster's registration.
+// setAccess encrypts credentials and stores them in a cluster's registration.
 func (r *Registry) setAccess(entry *store.Cluster, a kubeclient.Access) (err error) {
 	entry.Server, entry.Issued, entry.Expires = a.Server, 0, 0
 	if from, until := a.Lifetime(); !until.IsZero() {
@@ -124,9 +127,10 @@ func (r *Registry) checkRegistration(q api.RegisterRequest, known store.Cluster,
 	if wrong := validation.IsDNS1123Subdomain(q.Cluster); len(wrong) > 0 {
 		return fmt.Errorf("%q cannot be the name of a member cluster: %s", q.Cluster, wrong[0])
 	}
-	home := origin == "" && r.HomeOf(q.Cluster) != ""
+	home := origin == "" && r.ReplicaPodIn(q.Cluster) != ""
 	for id, report := range r.Reports() {
-		if configures(report, q.Cluster) && !home { // replicas in other clusters read it with its registration
+		// Replicas in other clusters need a registration to read the home cluster.
+		if hasConfiguredCluster(report, q.Cluster) && !home {
 			return fmt.Errorf("member cluster %s is in the configuration of replica %s (--cluster): remove it there "+
 				"first, or choose another name", q.Cluster, id)
 		}
@@ -145,23 +149,23 @@ func (r *Registry) checkRegistration(q api.RegisterRequest, known store.Cluster,
 		}
 	}
 	if q.Scope.ReadOnly || home || known.Registered() && q.XDS == "" && q.Certificates == "" {
-		return nil // it runs no Envoys, or replicas as well, or its Envoys reach the group as before
+		return nil // The cluster runs no Envoys, or has its own replicas, or keeps its current addresses.
 	}
 	xds := q.XDS
 	if xds == "" {
 		xds = known.XDS
 	}
-	return r.checkReach(xds, q.Certificates)
+	return r.checkReachable(xds, q.Certificates)
 }
 
-// checkReach returns an error if the Envoys of another cluster cannot reach the group at an address.
-func (r *Registry) checkReach(xds, certificates string) error {
-	xds, certificates = r.cfg.Reach.At(xds, certificates)
+// checkReachable returns an error if the Envoys of another cluster cannot reach the group at the given addresses.
+func (r *Registry) checkReachable(xds, certificates string) error {
+	xds, certificates = r.cfg.GroupAddresses.At(xds, certificates)
 	for _, address := range []string{xds, certificates} {
 		if err := CheckHostPort(address); err != nil {
 			return err
 		}
-		if InsideCluster(address) {
+		if IsClusterLocal(address) {
 			return fmt.Errorf("the Envoys of another cluster cannot reach %s, a Service of this cluster: make it "+
 				"reachable from outside (a load balancer for ports 18000 and 18001 of Service fleetgate-xds), and "+
 				"name that address with --xds HOST:PORT, or with the annotation fleetgate.io/xds of what registers "+
@@ -178,7 +182,7 @@ func originName(origin string) string {
 	return origin
 }
 
-// storeCluster commits a cluster's registration, which must be based on the current one.
+// storeCluster commits a cluster's registration. It fails unless next was derived from the current registration.
 func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 	if next.Created == 0 {
 		next.Created = time.Now().Unix()
@@ -205,7 +209,7 @@ func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 	return errors.New(res.Message)
 }
 
-// Change changes the registration of a registered cluster.
+// Change applies change to the registration of a registered cluster, and commits the result.
 func (r *Registry) Change(ctx context.Context, cluster string, change func(*store.Cluster)) error {
 	entry, known := r.Store.Cluster(cluster)
 	if !known || !entry.Registered() {
@@ -216,11 +220,11 @@ func (r *Registry) Change(ctx context.Context, cluster string, change func(*stor
 	return r.storeCluster(ctx, entry)
 }
 
-// directoryUID begins the UID that a directory of manifests gets when it is first paused: only clusters with a UID are
-// paused.
-const directoryUID = "directory "
+// directoryUIDPrefix starts the UID that a directory cluster gets when it is first paused. Only a cluster with a UID
+// can be paused.
+const directoryUIDPrefix = "directory "
 
-// Pause starts or ends a pause of a cluster, whether it is registered or in the configuration of the replicas.
+// Pause pauses or resumes a member cluster. It works for both registered and configured clusters.
 func (r *Registry) Pause(ctx context.Context, cluster string, on bool) error {
 	entry, stored := r.Store.Cluster(cluster)
 	switch c := r.Get(cluster); {
@@ -231,17 +235,17 @@ func (r *Registry) Pause(ctx context.Context, cluster string, on bool) error {
 	case on && !entry.Registered() && r.Store.Level() < format.PausingConfigured:
 		return fmt.Errorf("replicas of an earlier release would not pause %s, which is in their configuration: run "+
 			"fleetgate upgrade finish first", cluster)
-	case entry.UID == "" && (c == nil || len(c.Dirs) == 0): // a drain stores a cluster without its UID
+	case entry.UID == "" && (c == nil || len(c.Dirs) == 0): // A drain can store a cluster without its UID.
 		return fmt.Errorf("member cluster %s has never been read: see fleetgate cluster check %[1]s", cluster)
 	case entry.UID == "":
-		entry.Name, entry.UID = cluster, directoryUID+cluster
+		entry.Name, entry.UID = cluster, directoryUIDPrefix+cluster
 	}
 	entry.Paused = on
 	return r.storeCluster(ctx, entry)
 }
 
-// Renew replaces the token of a registered cluster with a new one, which it requests with the old one.
-func (r *Registry) Renew(ctx context.Context, cluster string) error {
+// RenewToken uses a registered cluster's current token to request a new token, and stores the new token.
+func (r *Registry) RenewToken(ctx context.Context, cluster string) error {
 	entry, known := r.Store.Cluster(cluster)
 	if !known || !entry.Registered() {
 		return fmt.Errorf("there is no registered member cluster %q", cluster)
@@ -257,7 +261,7 @@ func (r *Registry) Renew(ctx context.Context, cluster string) error {
 		return fmt.Errorf("the token of member cluster %s does not expire, and only a user can revoke it: replace it "+
 			"with fleetgate cluster add CONTEXT --name %[1]s", cluster)
 	}
-	if group.IsDryRun(ctx) { // a token that was issued cannot be taken back, so it only tries the present one
+	if group.IsDryRun(ctx) { // An issued token cannot be revoked, so a dry run only tests the current token.
 		_, err := kubeclient.Identify(ctx, access.Config(r.cfg.Pod))
 		return err
 	}
@@ -276,11 +280,11 @@ func (r *Registry) Renew(ctx context.Context, cluster string) error {
 	return r.storeCluster(ctx, entry)
 }
 
-// renewRetry is the delay after a renewal that failed. At least half of a token's life is left for more attempts.
-const renewRetry = time.Minute
+// renewRetryDelay is the delay after a failed renewal. At least half of the token's lifetime remains for retries.
+const renewRetryDelay = time.Minute
 
-// renewalDue returns when a token is renewed: after an hour, so that almost its whole life is left if the control plane
-// goes down, or after half of a short life.
+// renewalDue returns when a token should be renewed: an hour after it was issued, or after half of its lifetime if that
+// is sooner. Renewing early leaves almost the whole lifetime if the control plane goes down.
 func renewalDue(entry store.Cluster) time.Time {
 	life := time.Duration(entry.Expires-entry.Issued) * time.Second
 	return time.Unix(entry.Issued, 0).Add(min(time.Hour, life/2))
@@ -291,7 +295,7 @@ func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 	least := time.Duration(0) // minimum delay before the next attempt
 	for ctx.Err() == nil {
 		entry, _ := r.Store.Cluster(c.Name)
-		var due <-chan time.Time // never, if it does not expire or cannot be renewed
+		var due <-chan time.Time // nil if the token does not expire or cannot be renewed
 		if access, err := UnsealAccess(r.Key, entry); err == nil && entry.Expires > 0 && entry.Origin == "" {
 			if _, account := access.Account(); account != "" {
 				due = time.After(max(least, time.Until(renewalDue(entry))))
@@ -300,13 +304,13 @@ func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.renewed:
+		case <-c.registrationChanged:
 			c.warning.Store(nil)
 			continue
 		case <-due:
 		}
-		least = renewRetry
-		if err := r.Renew(ctx, c.Name); err == nil {
+		least = renewRetryDelay
+		if err := r.RenewToken(ctx, c.Name); err == nil {
 			r.Log.Info("renewed the token of a member cluster", "cluster", c.Name)
 		} else if ctx.Err() == nil {
 			c.warning.Store(new(fmt.Sprintf("its token cannot be renewed, and expires at %s: %v",
@@ -316,8 +320,8 @@ func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 	}
 }
 
-// openClients returns a member cluster with clients of its own, for one task. It returns an error if another cluster
-// answers at its address.
+// openClients returns a member cluster with new API clients, for use by a single task. It returns an error if a
+// different cluster answers at the registered address.
 func (r *Registry) openClients(ctx context.Context, entry store.Cluster) (*Cluster, error) {
 	access, err := UnsealAccess(r.Key, entry)
 	if err != nil {

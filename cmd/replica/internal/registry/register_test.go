@@ -24,10 +24,10 @@ func TestTokensAreRenewedAtLeastHourly(t *testing.T) {
 // TestNewSettingsWaitForTheUpgrade: replicas of an earlier release would ignore the pause of a configured cluster, and
 // cannot store the settings of a voter. Its address, which they know, is still accepted.
 func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
-	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, members: newMembers()}
+	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, clusterSet: newClusterSet()}
 	r.add(r.newMember(ClusterConfig{Name: "home"}))
 	keep := func(w api.Workload) error {
-		return r.KeepWorkload(t.Context(), store.Cluster{}, w,
+		return r.StoreWorkload(t.Context(), store.Cluster{}, w,
 			func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
 	}
 	for _, err := range []error{r.Pause(t.Context(), "home", true), keep(api.Workload{StorageClass: new("gp3")})} {

@@ -23,7 +23,7 @@ import (
 func (r *Registry) FollowRegistrations(ctx context.Context) error {
 	events, cancel := r.Store.Subscribe()
 	defer cancel()
-	r.openRegistered()
+	r.syncRegistered()
 	for {
 		select {
 		case <-ctx.Done():
@@ -33,17 +33,17 @@ func (r *Registry) FollowRegistrations(ctx context.Context) error {
 				return nil
 			}
 			if e.ClustersMoved {
-				r.openRegistered()
+				r.syncRegistered()
 			}
 		}
 	}
 }
 
-// openRegistered reconciles the registered member clusters of this replica with the store. A cluster that is being
+// syncRegistered reconciles the registered member clusters of this replica with the store. A cluster that is being
 // removed is no longer read.
-func (r *Registry) openRegistered() {
-	r.registering.Lock()
-	defer r.registering.Unlock()
+func (r *Registry) syncRegistered() {
+	r.registrationMu.Lock()
+	defer r.registrationMu.Unlock()
 	registered := map[string]store.Cluster{}
 	for _, entry := range r.Store.Clusters() {
 		if entry.Registered() && !entry.Removing {
@@ -52,7 +52,7 @@ func (r *Registry) openRegistered() {
 	}
 	for _, c := range r.List() {
 		if _, stays := registered[c.Name]; !stays && c.registration.Load() != nil {
-			r.members.remove(c)
+			r.clusterSet.remove(c)
 			r.Log.Info("a member cluster has left", "cluster", c.Name)
 			if r.manager != nil {
 				r.manager.Forget(c.Name)
@@ -62,21 +62,21 @@ func (r *Registry) openRegistered() {
 	for _, entry := range registered {
 		c := r.Get(entry.Name)
 		if c == nil {
-			r.openOne(entry)
+			r.openRegistration(entry)
 		} else if old := c.registration.Load(); old != nil && old.Modified != entry.Modified {
-			r.change(c, entry)
+			r.applyRegistration(c, entry)
 		}
 	}
 }
 
-func (r *Registry) openOne(entry store.Cluster) {
+func (r *Registry) openRegistration(entry store.Cluster) {
 	c := r.newRegistered(entry)
 	c.registration.Store(&entry)
 	if err := r.connect(c, r.connectionOf(entry)); err != nil {
 		r.Log.Error("cannot open a member cluster", "cluster", entry.Name, "err", err)
 		return
 	}
-	r.members.add(c)
+	r.clusterSet.add(c)
 	r.Log.Info("a member cluster has joined", "cluster", entry.Name, "server", entry.Server)
 }
 
@@ -89,29 +89,29 @@ func (r *Registry) connectionOf(entry store.Cluster) kubeclient.Cluster {
 		})}
 }
 
-// change applies a changed registration. New credentials cause no interruption: the next request uses them, and watches
-// in progress continue. If the addresses of the group or the scope have changed, the tasks of the cluster are restarted
-// with the same source, which knows what it has already delivered.
-func (r *Registry) change(c *Cluster, entry store.Cluster) {
+// applyRegistration applies a changed registration. New credentials cause no interruption: the next request uses them,
+// and running watches continue. If the group's addresses or the scope have changed, the cluster's tasks restart with
+// the same source, which remembers the objects that it has already delivered.
+func (r *Registry) applyRegistration(c *Cluster, entry store.Cluster) {
 	config := r.ConfigOf(entry)
 	rescoped := !config.Scope.Equal(c.Scope)
 	if rescoped || config.XDS != c.XDS || config.Certificates != c.Certificates ||
-		!bytes.Equal(authorityOf(entry), c.authority) || !slices.Equal(config.Addresses, c.Addresses) {
+		!bytes.Equal(authorityOf(entry), c.edgeCA) || !slices.Equal(config.Addresses, c.Addresses) {
 		next := r.newRegistered(entry)
-		next.Source, next.Infrastructure, next.renewed = c.Source, c.Infrastructure, c.renewed
+		next.Source, next.Infrastructure, next.registrationChanged = c.Source, c.Infrastructure, c.registrationChanged
 		next.demand = c.demand
 		next.registration.Store(&entry)
-		r.members.remove(c)
+		r.clusterSet.remove(c)
 		if rescoped {
 			next.Infrastructure = nil
 			if err := r.connect(next, r.connectionOf(entry)); err != nil {
 				r.Log.Error("Fleetgate cannot run Envoys in a member cluster", "cluster", entry.Name, "err", err)
 			}
 		}
-		r.members.add(next)
+		r.clusterSet.add(next)
 	}
 	c.registration.Store(&entry)
-	loop.Notify(c.renewed)
+	loop.Notify(c.registrationChanged)
 }
 
 // ConfigOf returns the configuration of a registered cluster.
@@ -121,14 +121,14 @@ func (r *Registry) ConfigOf(entry store.Cluster) ClusterConfig {
 		c.XDS, c.Certificates = entry.Edge.XDS, entry.Edge.Certificates
 		return c
 	}
-	c.XDS, c.Certificates = r.cfg.Reach.At(entry.XDS, entry.Certificates)
+	c.XDS, c.Certificates = r.cfg.GroupAddresses.At(entry.XDS, entry.Certificates)
 	return c
 }
 
-// newRegistered returns a registered cluster without a source.
+// newRegistered returns a Cluster for a registration. The Cluster has no source yet.
 func (r *Registry) newRegistered(entry store.Cluster) *Cluster {
 	c := r.newMember(r.ConfigOf(entry))
-	c.authority = authorityOf(entry)
+	c.edgeCA = authorityOf(entry)
 	return c
 }
 
@@ -139,7 +139,7 @@ func authorityOf(entry store.Cluster) []byte {
 	return entry.Edge.Authority
 }
 
-// AccessContext binds sealed credentials to their cluster.
+// AccessContext returns the additional authenticated data that binds encrypted credentials to their cluster.
 func AccessContext(cluster string) []byte { return []byte("access to member cluster " + cluster) }
 
 func (r *Registry) sealAccess(cluster string, a kubeclient.Access) ([]byte, error) {
@@ -150,7 +150,7 @@ func (r *Registry) sealAccess(cluster string, a kubeclient.Access) ([]byte, erro
 	return r.Key.Seal(plain, AccessContext(cluster))
 }
 
-// UnsealAccess returns the credentials of a registered cluster.
+// UnsealAccess decrypts and returns the credentials of a registered cluster.
 func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err error) {
 	plain, err := key.Open(entry.Access, AccessContext(entry.Name))
 	if err != nil {
@@ -163,8 +163,8 @@ func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err 
 	return a, nil
 }
 
-// recordIdentity records the UID of a configured member cluster, so that another cluster at the same address is not
-// mistaken for it, not even after a restart. It runs on the cluster's writer.
+// recordIdentity stores the UID of a configured member cluster, so that a different cluster at the same address is not
+// mistaken for it, even after a restart. It runs on the cluster's writer.
 func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
 	src, ok := c.Source.(*kube.Source)
 	if !ok || c.registration.Load() != nil {
@@ -175,14 +175,14 @@ func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
 		return
 	}
 	c.warning.Store(nil)
-	next, _ := r.Store.Cluster(c.Name) // it may have been drained before it was read
+	next, _ := r.Store.Cluster(c.Name) // The entry exists if the cluster was drained before it was first read.
 	if next.UID == string(uid) {
 		return
 	}
 	next.Name, next.UID = c.Name, string(uid)
 	err = r.storeCluster(ctx, next)
 	for ctx.Err() == nil && (errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached)) {
-		err = r.storeCluster(ctx, next) // A writer outlasts elections, and each attempt waits for a leader.
+		err = r.storeCluster(ctx, next) // A writer keeps its role across elections. Each attempt waits for a leader.
 	}
 	if err != nil && ctx.Err() == nil {
 		c.warning.Store(new(fmt.Sprintf("%v. Give each cluster one name only", err)))

@@ -1,5 +1,6 @@
-// Package registry holds the member clusters of a replica: those of its configuration, and those that users, Secrets
-// and files register with the group. It opens and follows their sources and, on the leader, changes registrations.
+// Package registry manages the member clusters of a replica. A cluster comes from the replica's configuration, or is
+// registered with the group by a user, a Secret or a file. The registry opens and watches each cluster's source. On the
+// leader, it also changes registrations.
 package registry
 
 import (
@@ -21,21 +22,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Parts is what a Registry uses of the rest of a replica.
+// Parts holds the dependencies that a Registry gets from the rest of the replica.
 type Parts struct {
-	Store   *store.Store
-	Key     *seal.Key   // seals the credentials of clusters
-	Proxies *pki.Source // to try an xDS address
-	Acks    *converge.Acks
-	Log     *slog.Logger
+	Store      *store.Store
+	Key        *seal.Key   // encrypts the credentials of clusters
+	ProxyCerts *pki.Source // used to test an xDS address
+	Acks       *converge.Acks
+	Log        *slog.Logger
 
-	Installed *installation.Lifecycle                 // nil outside of a Pod
-	Home      func() (*installation.Namespace, error) // connects to Config.HomeNamespace
-	Hold      func(context.Context) (bool, error)     // precedes adding a finalizer to a GatewayClass; may be nil
-	// Reports returns the reports of live replicas, by ID: on the leader those of all.
+	Lifecycle *installation.Lifecycle                 // nil outside of a Pod
+	OpenHome  func() (*installation.Namespace, error) // connects to Config.HomeNamespace
+	// MayAddFinalizer is called before a finalizer is added to a GatewayClass. It may be nil.
+	MayAddFinalizer func(context.Context) (bool, error)
+	// Reports returns the reports of live replicas, by replica ID. Only the leader has the reports of all replicas.
 	Reports func() map[string]shard.Report
-	// Observed is called after a cluster has delivered events.
-	Observed func()
+	// OnEvents is called after a cluster has delivered events.
+	OnEvents func()
 	// TouchStatus is called with objects whose status another client may have changed.
 	TouchStatus func([]record.Key)
 }
@@ -44,42 +46,43 @@ type Parts struct {
 type Registry struct {
 	cfg Config
 	Parts
-	*members
+	*clusterSet
 
-	// nil until Join, and in an edge replica
+	// These fields are nil until Join is called, and always nil in an edge replica.
 	group   *group.Group
 	manager *shard.Manager
 	pipe    *serving.Pipeline
 
-	// Needed returns a function that reports whether this replica must read a cluster now. It is set with Join.
+	// Needed returns a function that reports whether this replica must read a cluster now. The caller of Join sets it.
 	Needed func() func(cluster string) bool
-	// Relay and Writes are set with Join too. Writes reports whether this replica was named to write to a cluster.
+	// Relay and Writes are also set by the caller of Join. Writes reports whether this replica is a cluster's writer.
 	Relay  *relay.Relay
 	Writes func(cluster string) bool
 
-	declared    declared   // used only while this replica leads
-	registering sync.Mutex // held while registered member clusters are opened, changed and closed
+	declarations   declarationResults // used only while this replica leads
+	registrationMu sync.Mutex         // held while registered member clusters are opened, changed and closed
 }
 
-// Open returns a Registry with the source of every configured and registered member cluster. None connects yet.
+// Open returns a Registry with a source for every configured and registered member cluster. It does not connect to any
+// cluster.
 func Open(cfg Config, parts Parts) (*Registry, error) {
-	r := &Registry{cfg: cfg, Parts: parts, members: newMembers()}
+	r := &Registry{cfg: cfg, Parts: parts, clusterSet: newClusterSet()}
 	if err := r.openSources(); err != nil {
 		return nil, err
 	}
-	r.openRegistered()
+	r.syncRegistered()
 	return r, nil
 }
 
-// Join gives the registry what only a member of the group has, before anything of it runs. Events of the clusters go
-// to the manager.
+// Join sets the dependencies that exist only in a member of the group. It must be called before the registry's tasks
+// start. The clusters deliver their events to manager.
 func (r *Registry) Join(g *group.Group, manager *shard.Manager, pipe *serving.Pipeline) {
 	r.group, r.manager, r.pipe = g, manager, pipe
 	g.Handle(fileCall, r.handleFileCall)
 }
 
-// Lead runs the leader's tasks for member clusters until ctx is done.
-func (r *Registry) Lead(ctx context.Context) {
+// RunLeaderTasks runs the leader's tasks for member clusters until ctx is done.
+func (r *Registry) RunLeaderTasks(ctx context.Context) {
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.Log, what, task) }) }
 	run("renewing the tokens of clusters", func(ctx context.Context) { r.Each(ctx, r.renewCredentials) })
@@ -88,8 +91,8 @@ func (r *Registry) Lead(ctx context.Context) {
 	wg.Wait()
 }
 
-// Write runs the tasks for the member clusters to which this replica writes, until ctx is done. while is
-// writers.Local.While.
+// Write runs the writer's tasks for member clusters until ctx is done. The while argument is writers.Local.While, which
+// runs a task as long as this replica is a cluster's writer.
 func (r *Registry) Write(ctx context.Context, while func(context.Context, string, func(context.Context))) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

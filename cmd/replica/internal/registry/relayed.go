@@ -13,16 +13,16 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 )
 
-// The leader passes these calls to the writer of a cluster, since it may not read that itself.
+// The leader forwards these calls to a cluster's writer, because the leader itself may not be reading the cluster.
 const (
 	noticeCall      call.Call[noticeRequest, call.Empty] = "cluster-notice"
 	connectionsCall call.Call[string, []api.CheckPoint]  = "cluster-connections"
-	answersCall     call.Call[string, bool]              = "cluster-answers"
-	// registrationsCall returns once a replica follows the registrations up to an index.
+	probeCall       call.Call[string, bool]              = "cluster-answers"
+	// registrationsCall returns once the called replica has applied all registrations up to an index.
 	registrationsCall call.Call[uint64, call.Empty] = "cluster-registrations"
 )
 
-// relayTimeout is longer than the leader takes to replace a writer that is silent.
+// relayTimeout is longer than the time that the leader needs to replace an unresponsive writer.
 const relayTimeout = 5 * time.Second
 
 type noticeRequest struct {
@@ -30,30 +30,30 @@ type noticeRequest struct {
 	Notice  member.Notice
 }
 
-// Handle registers the handlers for the calls that the leader passes on.
+// Handle registers the handlers for the calls that the leader forwards.
 func (r *Registry) Handle(m call.Mux) {
 	noticeCall.Handle(m, func(_ context.Context, q noticeRequest) (call.Empty, error) {
-		r.notifyHere(q.Cluster, q.Notice)
+		r.notifyLocally(q.Cluster, q.Notice)
 		return call.Empty{}, nil
 	})
 	connectionsCall.Handle(m, func(ctx context.Context, cluster string) ([]api.CheckPoint, error) {
 		return r.checkConnections(ctx, cluster), nil
 	})
-	answersCall.Handle(m, func(ctx context.Context, cluster string) (bool, error) {
+	probeCall.Handle(m, func(ctx context.Context, cluster string) (bool, error) {
 		asked := time.Now()
 		return !r.Heard(ctx, cluster).Before(asked), nil
 	})
 	registrationsCall.Handle(m, func(ctx context.Context, index uint64) (call.Empty, error) {
 		err := r.Store.WaitApplied(ctx, index)
-		r.openRegistered()
+		r.syncRegistered()
 		return call.Empty{}, err
 	})
 }
 
-// Notify sends an event about an object of a cluster, on the leader. It does not block.
+// Notify emits a Kubernetes event on an object in a cluster. It is called on the leader, and does not block.
 func (r *Registry) Notify(cluster string, n member.Notice) {
 	if r.Relay == nil || r.Relay.Reader(cluster) == r.Relay.Self {
-		r.notifyHere(cluster, n)
+		r.notifyLocally(cluster, n)
 		return
 	}
 	go contain.Do(r.Log, "passing an event on", func() {
@@ -65,14 +65,15 @@ func (r *Registry) Notify(cluster string, n member.Notice) {
 	})
 }
 
-func (r *Registry) notifyHere(cluster string, n member.Notice) {
+func (r *Registry) notifyLocally(cluster string, n member.Notice) {
 	if to, ok := r.Source(cluster).(member.Notifier); ok {
 		to.Notify(n)
 	}
 }
 
-// askConnections has the writer of a cluster check its Envoys, since only that one knows their pods.
-func (r *Registry) askConnections(ctx context.Context, cluster string) []api.CheckPoint {
+// checkConnectionsOnWriter asks a cluster's writer to check the cluster's Envoys, because only the writer knows their
+// pods.
+func (r *Registry) checkConnectionsOnWriter(ctx context.Context, cluster string) []api.CheckPoint {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout+dialTimeout+relayTimeout)
 	defer cancel()
 	points, err := relay.Ask(ctx, r.Relay, connectionsCall, cluster, cluster)
@@ -82,34 +83,35 @@ func (r *Registry) askConnections(ctx context.Context, cluster string) []api.Che
 	return points
 }
 
-// Answered returns a time after which the API server of a cluster has answered its writer, and has it asked again. It
-// does not block.
-func (r *Registry) Answered(cluster string) time.Time {
+// LastAnswer returns the start time of the last probe that a cluster's API server answered, or the zero time. It also
+// asks the cluster's writer for a new probe in the background. It does not block.
+func (r *Registry) LastAnswer(cluster string) time.Time {
 	c := r.Get(cluster)
 	if c == nil {
 		return time.Time{}
 	}
-	if c.asking.CompareAndSwap(false, true) {
+	if c.probing.CompareAndSwap(false, true) {
 		go contain.Do(r.Log, "asking whether a member cluster answers", func() {
-			defer c.asking.Store(false)
+			defer c.probing.Store(false)
 			ctx, cancel := context.WithTimeout(context.Background(), relayTimeout)
 			defer cancel()
 			asked := time.Now()
-			if answers, err := relay.Ask(ctx, r.Relay, answersCall, cluster, cluster); err == nil && answers {
-				c.answered.Store(&asked)
+			if answers, err := relay.Ask(ctx, r.Relay, probeCall, cluster, cluster); err == nil && answers {
+				c.lastAnswer.Store(&asked)
 			}
 		})
 	}
-	if at := c.answered.Load(); at != nil {
+	if at := c.lastAnswer.Load(); at != nil {
 		return *at
 	}
 	return time.Time{}
 }
 
-// stopWriting returns once this replica, and the former writer of a cluster, follow the committed registrations. What
-// the leader writes afterwards is final. A writer that does not answer has been replaced, and cannot write.
-func (r *Registry) stopWriting(ctx context.Context, writer string) {
-	r.openRegistered()
+// awaitWriterSync waits until this replica and the given writer have applied the committed registrations. After that,
+// the writer cannot overwrite the leader's final writes. If the writer does not answer in time, it has been replaced
+// and can no longer write.
+func (r *Registry) awaitWriterSync(ctx context.Context, writer string) {
+	r.syncRegistered()
 	if writer == r.Relay.Self {
 		return
 	}

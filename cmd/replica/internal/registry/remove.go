@@ -16,30 +16,30 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// Remove removes a member cluster at the request of a user, unless an object or a file declares it. It returns what
-// could not be cleaned up in the cluster.
+// Remove removes a member cluster at the request of a user, unless an object or a file declares the cluster. It returns
+// a note for each part of the clean-up that failed.
 func (r *Registry) Remove(ctx context.Context, cluster string) (notes []string, err error) {
-	if entry, _ := r.Store.Cluster(cluster); r.declared.has(entry.Origin) {
+	if entry, _ := r.Store.Cluster(cluster); r.declarations.has(entry.Origin) {
 		return nil, fmt.Errorf("member cluster %s is registered by %s: delete that, or its label", cluster,
 			entry.Origin)
 	}
 	return r.removeCluster(ctx, cluster)
 }
 
-// removeBatch is the limit of records that one log entry removes.
-const removeBatch = 1000
+// removeBatchSize is the maximum number of records that one log entry removes.
+const removeBatchSize = 1000
 
-// removable returns the reason why a member cluster must not be removed now, or "" if there is none. If only some
-// replicas lack the cluster in their configuration, a rollout is in progress. A replica that has not reported may still
-// have it configured.
-func removable(cluster string, members []string, known map[string]shard.Report) string {
+// removalBlocker returns the reason why a member cluster must not be removed now, or "" if there is none. If some
+// replicas still have the cluster in their configuration, a rollout is in progress. A replica that has not reported may
+// still have the cluster configured.
+func removalBlocker(cluster string, members []string, known map[string]shard.Report) string {
 	for _, id := range members {
 		report, heard := known[id]
 		if !heard {
 			return fmt.Sprintf("replica %s has sent no report and may still have %s in its configuration: start it, "+
 				"or remove it from the group first", id, cluster)
 		}
-		if configures(report, cluster) {
+		if hasConfiguredCluster(report, cluster) {
 			return fmt.Sprintf("replica %s still has %s in its configuration: remove it from the configuration of "+
 				"all replicas first", id, cluster)
 		}
@@ -47,13 +47,13 @@ func removable(cluster string, members []string, known map[string]shard.Report) 
 	return ""
 }
 
-// configures reports whether a replica has a member cluster in its configuration.
-func configures(r shard.Report, cluster string) bool {
+// hasConfiguredCluster reports whether a replica has a member cluster in its configuration.
+func hasConfiguredCluster(r shard.Report, cluster string) bool {
 	return slices.ContainsFunc(r.Clusters, func(c shard.ClusterReport) bool { return c.Name == cluster && c.Fixed })
 }
 
-// removeCluster removes a member cluster: first what Fleetgate runs in it, then its records. It returns what could not
-// be cleaned up in the cluster.
+// removeCluster removes a member cluster. It first deletes the resources that Fleetgate runs in the cluster, and then
+// the cluster's records. It returns a note for each part of the clean-up that failed.
 func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []string, err error) {
 	if !slices.Contains(r.pipe.ClustersInStore(), cluster) {
 		return nil, fmt.Errorf("there is no member cluster %q", cluster)
@@ -65,13 +65,13 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 		for _, m := range r.Store.Replicas() {
 			members = append(members, m.ID)
 		}
-		if why := removable(cluster, members, r.Reports()); why != "" {
+		if why := removalBlocker(cluster, members, r.Reports()); why != "" {
 			return nil, errors.New(why)
 		}
-	} else if pod := r.HomeOf(cluster); pod != "" {
+	} else if pod := r.ReplicaPodIn(cluster); pod != "" {
 		return nil, fmt.Errorf("replica %s runs in %s, and has it in its configuration: uninstall Fleetgate there, "+
 			"and remove the replica from the group, first", pod, cluster)
-	} else if voter := r.voterOf(cluster); voter != "" {
+	} else if voter := r.voterIn(cluster); voter != "" {
 		return nil, fmt.Errorf("replica %s of the group runs in %s: delete what fleetgate cluster voter printed for "+
 			"it, and remove the replica from the group (fleetgate replica remove %[1]s), first", voter, cluster)
 	} else if !entry.Removing {
@@ -85,12 +85,12 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 	ctx = context.WithoutCancel(ctx) // a removal that has begun is completed, even if the client disconnects
 	r.Log.Warn("removing a member cluster: its Gateways are no longer served", "cluster", cluster)
 	if entry.Registered() {
-		r.stopWriting(ctx, writer) // from here on no replica makes fleets in the cluster
+		r.awaitWriterSync(ctx, writer) // From here on, no replica provisions fleets in the cluster.
 		notes = r.cleanUp(ctx, entry)
 	}
 	for {
 		res, err := r.group.Propose(ctx, store.Command{RemoveCluster: &store.RemoveClusterCommand{Cluster: cluster,
-			Limit: removeBatch}})
+			Limit: removeBatchSize}})
 		if err != nil {
 			return notes, fmt.Errorf("removing %s: %w; try again", cluster, err)
 		}
@@ -103,10 +103,10 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 // cleanUpTimeout bounds how long a removal waits for the API server of the cluster.
 const cleanUpTimeout = 20 * time.Second
 
-// cleanUp writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers from it, with the
-// credentials of its registration.
+// cleanUp writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers. It uses the cluster's
+// registered credentials.
 func (r *Registry) cleanUp(ctx context.Context, entry store.Cluster) (notes []string) {
-	note := r.noteIn(&notes, entry.Name)
+	note := r.cleanUpReporter(&notes, entry.Name)
 	c, err := r.openClients(ctx, entry)
 	if err != nil {
 		note("its Envoys, finalizers and statuses remain in the cluster; to clean up, add it again once it answers, "+
@@ -114,12 +114,12 @@ func (r *Registry) cleanUp(ctx context.Context, entry store.Cluster) (notes []st
 		return notes
 	}
 	source := c.Source.(*kube.Source)
-	dropped, _ := r.abandoned(withdrawal{cluster: entry.Name, from: entry.Scope})
-	note(statusesRemain, r.writeFinalStatuses(ctx, source, dropped,
+	dropped, _ := r.abandonedObjects(scopeChange{cluster: entry.Name, from: entry.Scope})
+	note(noteStatusesRemain, r.writeFinalStatuses(ctx, source, dropped,
 		status.Ending{Message: "member cluster " + entry.Name + " was removed from Fleetgate"}))
 	ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
 	defer cancel()
-	note(finalizersRemain, source.Release(ctx, r.cfg.ControllerNames))
+	note(noteFinalizersRemain, source.Release(ctx, r.cfg.ControllerNames))
 	if c.Infrastructure != nil {
 		note("some of its Envoys may still run; delete what has the label app.kubernetes.io/managed-by=fleetgate",
 			c.Infrastructure.RemoveAll(ctx))
@@ -145,9 +145,9 @@ func (r *Registry) finishRemovals(ctx context.Context) {
 	}
 }
 
-// HomeOf returns the name of the first pod whose replica runs in a member cluster according to its configuration, or ""
-// if there is none.
-func (r *Registry) HomeOf(cluster string) string {
+// ReplicaPodIn returns the pod name of a replica that is configured to run in the member cluster, or "" if there is
+// none. If there are several, it returns the lowest name.
+func (r *Registry) ReplicaPodIn(cluster string) string {
 	var pods []string
 	for id, report := range r.Reports() {
 		if slices.ContainsFunc(report.Clusters, func(c shard.ClusterReport) bool {
@@ -164,8 +164,8 @@ func (r *Registry) HomeOf(cluster string) string {
 	return slices.Min(pods)
 }
 
-// voterOf returns the ID of the voter that runs in a member cluster, or "" if there is none.
-func (r *Registry) voterOf(cluster string) string {
+// voterIn returns the ID of the voter that runs in a member cluster, or "" if there is none.
+func (r *Registry) voterIn(cluster string) string {
 	for _, m := range r.group.Members() {
 		if strings.HasPrefix(m.ID, registration.VoterPod(cluster)+"-") {
 			return m.ID

@@ -20,7 +20,7 @@ func TestClustersAreNotRemovedByMistake(t *testing.T) {
 		"configured on one":        {map[string]shard.Report{"a": without, "b": with}, "replica b still has east"},
 		"one replica is not heard": {map[string]shard.Report{"a": without}, "replica b has sent no report"},
 	} {
-		if got := removable("east", []string{"a", "b"}, c.known); (got == "") != (c.says == "") ||
+		if got := removalBlocker("east", []string{"a", "b"}, c.known); (got == "") != (c.says == "") ||
 			!strings.Contains(got, c.says) {
 			t.Errorf("%s: %q, want %q", name, got, c.says)
 		}

@@ -17,14 +17,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// An Envoy that cannot reach the replicas never becomes ready, so it counts for no status. While older pods keep
-// serving, only its pod shows that something is wrong.
+// An Envoy that cannot reach the replicas never becomes ready, so it affects no status. While older pods keep serving,
+// only the new Envoy's pod shows that something is wrong.
 
 // connectTimeout is how long a pod may run before it is expected to be connected.
 const connectTimeout = 15 * time.Second
 
-// withoutProxy returns the pods that should be connected by now, and of which no replica has reported.
-func withoutProxy(pods []fleet.RunningPod, proxies []xds.Report, now time.Time) (out []fleet.RunningPod) {
+// findUnconnected returns the pods that should be connected by now, but that no replica has reported as a proxy.
+func findUnconnected(pods []fleet.RunningPod, proxies []xds.Report, now time.Time) (out []fleet.RunningPod) {
 	known := make(map[string]bool, len(proxies))
 	for _, p := range proxies {
 		known[p.Proxy] = true
@@ -52,11 +52,11 @@ func (r *Registry) watchUnconnected(ctx context.Context) {
 		proxies := sync.OnceValue(r.Acks.All)
 		for _, c := range r.List() {
 			if p := c.Provisioner.Load(); p != nil {
-				c.unconnected.Store(new(withoutProxy(p.RunningPods(), proxies(), time.Now())))
-				c.stuck.Store(new(p.StuckPods()))
+				c.unconnectedPods.Store(new(findUnconnected(p.RunningPods(), proxies(), time.Now())))
+				c.stuckPods.Store(new(p.StuckPods()))
 			} else {
-				c.unconnected.Store(nil)
-				c.stuck.Store(nil)
+				c.unconnectedPods.Store(nil)
+				c.stuckPods.Store(nil)
 			}
 		}
 	})
@@ -65,14 +65,14 @@ func (r *Registry) watchUnconnected(ctx context.Context) {
 // UnconnectedProblems returns a problem for each member cluster with Envoys that have not started or connected.
 func (r *Registry) UnconnectedProblems() (out []shard.Problem) {
 	for _, c := range r.List() {
-		if stuck := c.stuck.Load(); stuck != nil && len(*stuck) > 0 {
+		if stuck := c.stuckPods.Load(); stuck != nil && len(*stuck) > 0 {
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name, Message: (*stuck)[0]})
 		}
-		found := c.unconnected.Load()
+		found := c.unconnectedPods.Load()
 		if found == nil || len(*found) == 0 {
 			continue
 		}
-		if pods := withoutProxy(*found, r.Acks.All(), time.Now()); len(pods) > 0 { // some may have connected since
+		if pods := findUnconnected(*found, r.Acks.All(), time.Now()); len(pods) > 0 { // Some may have connected since.
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name,
 				Message: describeUnconnected(pods) + ": see fleetgate cluster check " + c.Name})
 		}
@@ -88,9 +88,9 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 	return fmt.Sprintf("%d Envoys run, but have not connected, such as the one in %s", len(pods), first)
 }
 
-// settled returns the reports on all proxies. While a running pod of the cluster has lost its connection, it first
-// waits for up to connectTimeout: an Envoy takes some seconds to find another replica after the restart of its own.
-func settled(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
+// awaitReconnects returns the reports of all proxies. It first waits up to connectTimeout for running pods that have
+// lost their connection, because an Envoy needs a few seconds to find another replica after its replica restarts.
+func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	for {
@@ -108,18 +108,18 @@ func settled(ctx context.Context, pods func() []fleet.RunningPod, reports func()
 }
 
 // checkConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected, or
-// none has, it dials the xDS address in their configuration.
+// if no Envoy is connected, it dials the xDS address that the Envoys use.
 func (r *Registry) checkConnections(ctx context.Context, cluster string) []api.CheckPoint {
 	c := r.Get(cluster)
 	if c == nil {
 		return nil
 	}
-	proxies := slices.DeleteFunc(settled(ctx, c.runningPods, r.Acks.All), func(p xds.Report) bool {
+	proxies := slices.DeleteFunc(awaitReconnects(ctx, c.runningPods, r.Acks.All), func(p xds.Report) bool {
 		of, _, _ := record.SplitName(p.Fleet)
 		return of != cluster || !p.Connected
 	})
 	p := api.CheckPoint{What: "Envoy connections", OK: true, Detail: fmt.Sprintf("%d are connected", len(proxies))}
-	pods, dials := withoutProxy(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly && canDial(c.XDS)
+	pods, dials := findUnconnected(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly && canDial(c.XDS)
 	switch {
 	case len(pods) > 0:
 		p.OK, p.Detail = false, p.Detail+"; "+describeUnconnected(pods)
@@ -147,8 +147,8 @@ func (r *Registry) checkConnections(ctx context.Context, cluster string) []api.C
 	return []api.CheckPoint{p}
 }
 
-// canDial reports whether an address means the same to a replica as to the Envoys of any cluster.
-func canDial(address string) bool { return address != "" && !InsideCluster(address) }
+// canDial reports whether a replica can test an address, because the address resolves the same way in every cluster.
+func canDial(address string) bool { return address != "" && !IsClusterLocal(address) }
 
 // dialTimeout bounds how long dialXDS tries to connect.
 const dialTimeout = 5 * time.Second
@@ -157,7 +157,7 @@ const dialTimeout = 5 * time.Second
 func (r *Registry) dialXDS(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := (&tls.Dialer{Config: r.Proxies.ClientConfig(pki.ServerName, "h2")}).DialContext(ctx, "tcp", address)
+	conn, err := (&tls.Dialer{Config: r.ProxyCerts.ClientConfig(pki.ServerName, "h2")}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return fmt.Errorf("no replica answers at %s: %w", address, err)
 	}

@@ -24,7 +24,7 @@ func TestCheckWaitsForEnvoysThatReconnect(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			got := settled(t.Context(), func() []fleet.RunningPod { return []fleet.RunningPod{{UID: "pod"}} },
+			got := awaitReconnects(t.Context(), func() []fleet.RunningPod { return []fleet.RunningPod{{UID: "pod"}} },
 				func() []xds.Report { return []xds.Report{{Proxy: c.proxy, Connected: time.Since(began) >= c.back}} })
 			if waited := time.Since(began); waited != c.waits || got[0].Connected != c.connected {
 				t.Errorf("%s: got %+v after %v", name, got, waited)

@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// MergeWorkload returns stored settings with those replaced that change sets. change may be nil.
+// MergeWorkload decodes the stored settings, and overrides them with the fields that are set in change. change may be
+// nil.
 func MergeWorkload(stored []byte, change *api.Workload) (w api.Workload, err error) {
 	if len(stored) > 0 {
 		if err := json.Unmarshal(stored, &w); err != nil {
@@ -26,7 +27,7 @@ func MergeWorkload(stored []byte, change *api.Workload) (w api.Workload, err err
 	return w, nil
 }
 
-// WorkloadOf converts settings for the manifests.
+// WorkloadOf converts workload settings from the admin API's type to the type that is used to render manifests.
 func WorkloadOf(w api.Workload) registration.Workload {
 	out := registration.Workload{PullSecrets: w.PullSecrets, NodeSelector: w.NodeSelector, Tolerations: w.Tolerations,
 		ServiceAnnotations: w.ServiceAnnotations, AssignedIDs: w.FixedIDs != nil && !*w.FixedIDs}
@@ -36,8 +37,9 @@ func WorkloadOf(w api.Workload) registration.Workload {
 	return out
 }
 
-// KeepWorkload stores settings in a field of a cluster's registration, so that the next manifests have them too.
-func (r *Registry) KeepWorkload(ctx context.Context, entry store.Cluster, w api.Workload,
+// StoreWorkload stores workload settings in a field of a cluster's registration, so that manifests that are rendered
+// later use them too.
+func (r *Registry) StoreWorkload(ctx context.Context, entry store.Cluster, w api.Workload,
 	field func(*store.Cluster) *[]byte) error {
 	next, err := json.Marshal(w)
 	if string(next) == "{}" {
@@ -48,7 +50,7 @@ func (r *Registry) KeepWorkload(ctx context.Context, entry store.Cluster, w api.
 		return err
 	case r.Store.Level() >= format.KeepingWorkloads:
 		return r.Change(ctx, entry.Name, func(c *store.Cluster) { *field(c) = next })
-	case WorkloadOf(w).IsZero(): // only an address, which has to be repeated at this level
+	case WorkloadOf(w).IsZero(): // Only the address is set. At this format level, the user must repeat it each time.
 		return nil
 	}
 	return errors.New("these settings cannot be stored while replicas of an earlier release may return: run " +

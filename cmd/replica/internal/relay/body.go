@@ -12,10 +12,10 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 )
 
-// A Body names the body of a request that is too large for a call. Its reader fetches it in chunks.
+// A Body refers to a request body that is too large to send in one call. The receiving replica fetches it in chunks.
 type Body struct{ Replica, ID string }
 
-// chunkCall returns the next chunk of a Body, which is empty at its end.
+// chunkCall returns the next chunk of a Body. An empty chunk marks the end.
 const chunkCall call.Call[chunkRequest, []byte] = "relayed-body"
 
 const chunkSize = 1 << 20
@@ -25,71 +25,71 @@ type chunkRequest struct {
 	Offset int64
 }
 
-// loan is a Body on the replica that has it.
-type loan struct {
+// sharedBody is the state of a Body on the replica that holds its content.
+type sharedBody struct {
 	mu     sync.Mutex
-	from   io.Reader // from is nil once the request has ended.
+	reader io.Reader // from is nil once the request has ended.
 	offset int64
 }
 
-var errEnded = errors.New("the request has ended, or a part of its body was lost")
+var errRequestEnded = errors.New("the request has ended, or a part of its body was lost")
 
-// Handle registers the handler that Open needs.
-func (r *Relay) Handle(m call.Mux) { chunkCall.Handle(m, r.chunk) }
+// Handle registers the handler that serves chunks to OpenBody on other replicas.
+func (r *Relay) Handle(m call.Mux) { chunkCall.Handle(m, r.readChunk) }
 
-// Lend lets other replicas read a body until end is called.
-func (r *Relay) Lend(from io.Reader) (_ Body, end func()) {
-	id, l := rand.Text(), &loan{from: from}
+// ShareBody lets other replicas read a request body until end is called.
+func (r *Relay) ShareBody(from io.Reader) (_ Body, end func()) {
+	id, l := rand.Text(), &sharedBody{reader: from}
 	r.bodies.Store(id, l)
 	return Body{r.Self, id}, func() {
 		r.bodies.Delete(id)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.from = nil
+		l.reader = nil
 	}
 }
 
-func (r *Relay) chunk(_ context.Context, q chunkRequest) ([]byte, error) {
+func (r *Relay) readChunk(_ context.Context, q chunkRequest) ([]byte, error) {
 	found, _ := r.bodies.Load(q.ID)
-	l, ok := found.(*loan)
+	l, ok := found.(*sharedBody)
 	if !ok {
-		return nil, errEnded
+		return nil, errRequestEnded
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.from == nil || l.offset != q.Offset {
-		return nil, errEnded
+	if l.reader == nil || l.offset != q.Offset {
+		return nil, errRequestEnded
 	}
-	data, err := io.ReadAll(io.LimitReader(l.from, chunkSize))
+	data, err := io.ReadAll(io.LimitReader(l.reader, chunkSize))
 	l.offset += int64(len(data))
 	return data, err
 }
 
-// Open returns the content of a Body.
-func (r *Relay) Open(ctx context.Context, b Body) io.Reader {
-	return &borrowed{fetch: func(offset int64) ([]byte, error) {
+// OpenBody returns a reader that fetches the content of b from the replica that holds it.
+func (r *Relay) OpenBody(ctx context.Context, b Body) io.Reader {
+	return &remoteBody{fetch: func(offset int64) ([]byte, error) {
 		return chunkCall.Ask(ctx, r.Group, b.Replica, chunkRequest{b.ID, offset})
 	}}
 }
 
-type borrowed struct {
-	fetch  func(offset int64) ([]byte, error)
-	rest   []byte
-	offset int64
+type remoteBody struct {
+	fetch    func(offset int64) ([]byte, error)
+	buffered []byte
+	offset   int64
 }
 
 // Read implements io.Reader.
-func (b *borrowed) Read(p []byte) (n int, err error) {
-	if len(b.rest) == 0 {
-		if b.rest, err = b.fetch(b.offset); err != nil {
+func (b *remoteBody) Read(p []byte) (n int, err error) {
+	if len(b.buffered) == 0 {
+		if b.buffered, err = b.fetch(b.offset); err != nil {
 			return 0, err
 		}
-		if len(b.rest) == 0 {
+		if len(b.buffered) == 0 {
 			return 0, io.EOF
 		}
-		b.offset += int64(len(b.rest))
+		b.offset += int64(len(b.buffered))
 	}
-	n = copy(p, b.rest)
-	b.rest = b.rest[n:]
+	n = copy(p, b.buffered)
+	b.buffered = b.buffered[n:]
 	return n, nil
 }

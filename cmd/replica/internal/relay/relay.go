@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package relay passes requests to a replica that reads a member cluster. In a large group most replicas do not, so
-// whatever needs the objects of a cluster goes through here: views, plans, rollbacks, checks, events and rollouts.
+// Package relay passes requests to a replica that reads a member cluster. In a large group, most replicas do not read a
+// given cluster. Every operation that needs a cluster's objects therefore uses this package: views, plans, rollbacks,
+// checks, events and rollouts.
 package relay
 
 import (
@@ -14,24 +15,25 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 )
 
-// A Relay belongs to one replica of the group.
+// A Relay forwards one replica's calls to the replicas that read member clusters.
 type Relay struct {
 	Self  string // Self is the ID of this replica.
 	Group call.Caller
-	// Reader returns the replica that answers for a cluster, which may be this one. On the leader it is the writer.
+	// Reader returns the ID of the replica that answers for a cluster, which may be this replica. On the leader, it
+	// returns the cluster's writer.
 	Reader func(cluster string) string
-	// Renamed returns a channel that is closed when the leader names other writers.
-	Renamed func() <-chan struct{}
+	// WritersChanged returns a channel that is closed when the leader assigns different writers.
+	WritersChanged func() <-chan struct{}
 
-	bodies sync.Map // bodies holds a *loan for each Body.ID.
+	bodies sync.Map // bodies holds a *sharedBody for each Body.ID.
 }
 
-// Ask sends a call to the replica that reads a cluster. If that one does not answer, it may have done the work.
+// Ask sends a call to the replica that reads a cluster. Even if no answer arrives, the call may have taken effect.
 func Ask[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], cluster string, q Q) (A, error) {
-	return ask(ctx, r, c, r.Reader(cluster), q)
+	return askReplica(ctx, r, c, r.Reader(cluster), q)
 }
 
-func ask[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], replica string, q Q) (A, error) {
+func askReplica[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], replica string, q Q) (A, error) {
 	answer, err := c.Ask(ctx, r.Group, replica, q)
 	if err != nil {
 		err = fmt.Errorf("asking replica %s, which reads the cluster: %w", replica, err)
@@ -39,15 +41,15 @@ func ask[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], replica str
 	return answer, err
 }
 
-// An Answer is what one replica has answered for its clusters.
+// An Answer is one replica's answer for the clusters that it reads.
 type Answer[A any] struct {
 	Clusters []string
 	Value    A
 	Err      error
 }
 
-// Gather is Ask for many clusters, on the leader. It asks their readers at once, each with one request for all its
-// clusters. It stops waiting for a reader that the leader replaces in all of them.
+// Gather is like Ask for many clusters, and is called on the leader. It calls the clusters' readers in parallel, with
+// one request per reader. It stops waiting for a reader once the leader has reassigned all of that reader's clusters.
 func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters []string,
 	request func(clusters []string) Q) []Answer[A] {
 	byReader := map[string][]string{}
@@ -64,7 +66,7 @@ func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters
 		asking.Go(func() {
 			defer cancel()
 			a.Err = contain.Call(nil, "passing a request on", func() (err error) {
-				a.Value, err = ask(ctx, r, c, reader, q)
+				a.Value, err = askReplica(ctx, r, c, reader, q)
 				return err
 			})
 		})
@@ -77,15 +79,15 @@ func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters
 	return out
 }
 
-// awaitReplacement returns when a reader has none of some clusters left, or ctx is done.
+// awaitReplacement waits until reader no longer reads any of the clusters, or until ctx is done.
 func (r *Relay) awaitReplacement(ctx context.Context, reader string, clusters []string) {
 	keeps := func(cluster string) bool { return r.Reader(cluster) == reader }
-	for renamed := r.Renamed(); slices.ContainsFunc(clusters, keeps); {
+	for renamed := r.WritersChanged(); slices.ContainsFunc(clusters, keeps); {
 		select {
 		case <-ctx.Done():
 			return
 		case <-renamed:
-			renamed = r.Renamed()
+			renamed = r.WritersChanged()
 		}
 	}
 }

@@ -37,12 +37,12 @@ func TestABodyArrivesWholeUntilItsRequestEnds(t *testing.T) {
 	all, want := replicas{}, bytes.Repeat([]byte("0123456"), chunkSize/3)
 	r := &Relay{Group: all}
 	r.Handle(all)
-	body, end := r.Lend(bytes.NewReader(want))
-	if got, err := io.ReadAll(r.Open(t.Context(), body)); err != nil || !bytes.Equal(got, want) {
+	body, end := r.ShareBody(bytes.NewReader(want))
+	if got, err := io.ReadAll(r.OpenBody(t.Context(), body)); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%d of %d bytes arrive: %v", len(got), len(want), err)
 	}
 	end()
-	if _, err := io.ReadAll(r.Open(t.Context(), body)); err == nil {
+	if _, err := io.ReadAll(r.OpenBody(t.Context(), body)); err == nil {
 		t.Error("the body of a request that has ended looks empty")
 	}
 }
@@ -52,7 +52,7 @@ func TestGatherGivesUpOnAReaderThatIsReplaced(t *testing.T) {
 		const count call.Call[[]string, int] = "count"
 		all, replaced, renamed := replicas{}, atomic.Bool{}, group.Signal{}
 		count.Handle(all, func(_ context.Context, clusters []string) (int, error) { return len(clusters), nil })
-		r := &Relay{Group: all, Renamed: renamed.Wait, Reader: func(cluster string) string {
+		r := &Relay{Group: all, WritersChanged: renamed.Wait, Reader: func(cluster string) string {
 			if cluster == "c" && !replaced.Load() {
 				return "hung"
 			}
@@ -81,7 +81,7 @@ func TestGatherWaitsForAReaderThatKeepsACluster(t *testing.T) {
 			synctest.Wait()
 			return len(clusters), ctx.Err()
 		})
-		r := &Relay{Group: all, Renamed: renamed.Wait, Reader: func(cluster string) string {
+		r := &Relay{Group: all, WritersChanged: renamed.Wait, Reader: func(cluster string) string {
 			if cluster == "a" && moved.Load() {
 				return "other"
 			}

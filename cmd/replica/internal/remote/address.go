@@ -17,7 +17,7 @@ import (
 
 // Address finds the address at which replicas in other clusters reach this one.
 type Address struct {
-	File  string // File keeps the address, so that a restarted container needs no API server.
+	File  string // File caches the address, so that a restarted container needs no API server.
 	Pod   string
 	Voter bool
 	Home  func() (*installation.Namespace, error)
@@ -27,8 +27,8 @@ type Address struct {
 // addressInterval is how often a replica checks whether its address has changed.
 const addressInterval = 5 * time.Second
 
-// Locate writes the file when a pod starts, and reports whether it has. Only a voter waits until that is possible:
-// other replicas use an address inside their cluster until Follow finds another one.
+// Locate finds the address and writes it to File when a pod starts. It reports whether it succeeded. Only a voter
+// retries until it succeeds. Other replicas use a cluster-local address until Follow finds an external address.
 func (a Address) Locate(ctx context.Context) (found bool, err error) {
 	home, err := a.Home()
 	if err != nil {
@@ -54,7 +54,7 @@ func (a Address) Locate(ctx context.Context) (found bool, err error) {
 	}
 }
 
-// find returns the address at which replicas in other clusters reach this one, "" if there is none.
+// find returns the address at which replicas in other clusters reach this replica, or "" if there is none.
 func (a Address) find(ctx context.Context, home *installation.Namespace) (string, error) {
 	address, err := home.Address(ctx, a.Pod)
 	if err == nil && address != "" {
@@ -67,8 +67,8 @@ func (a Address) find(ctx context.Context, home *installation.Namespace) (string
 	return address, err
 }
 
-// Follow stops this replica when its address for other clusters changes. After its restart, the replica asks the
-// group to use the new address.
+// Follow returns an error, which stops this replica, when the replica's external address changes. After its restart,
+// the replica asks the group to use the new address.
 func (a Address) Follow(ctx context.Context) error {
 	home, err := a.Home()
 	if err != nil {
@@ -83,7 +83,7 @@ func (a Address) Follow(ctx context.Context) error {
 		case <-tick.C:
 		}
 		now, err := a.find(ctx, home)
-		old, _ := os.ReadFile(a.File) // There is none if Locate did not wait.
+		old, _ := os.ReadFile(a.File) // The file is missing if Locate gave up.
 		if err != nil || now == string(old) {
 			continue
 		}

@@ -1,6 +1,6 @@
-// Package remote implements the replicas that run outside of the home cluster, and the group's side of them. An Edge
-// serves one cluster from a copy, and a Voter is a full member of the group. On the members, a Feeder sends both what
-// they need, and a Registrar records them and prints their manifests.
+// Package remote implements the replicas that run outside of the home cluster, and the group's support for them. An
+// Edge serves one cluster from a copy of the store, and a Voter is a full member of the group. On the group's replicas,
+// a Feeder sends data and keys to edge replicas and voters, and a Registrar records them and renders their manifests.
 package remote
 
 import (
@@ -30,14 +30,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Edge is the part that an edge replica (--edge-of) has instead of a group. Such a replica serves the proxies of one
-// member cluster, with the same code as every other, from a store that package cluster/edge feeds. It compiles nothing
-// except the endpoints of its cluster, which it reads itself.
+// Edge takes the place of group membership in an edge replica (--edge-of). An edge replica serves the proxies of one
+// member cluster with the same code as any other replica, from a store that package cluster/edge fills. It compiles
+// only its cluster's endpoints, which it reads from the cluster itself.
 type Edge struct {
 	Pod, Cluster, DataDir string
 	// Group is the address at which the replicas of the group issue certificates. GroupCA and GroupToken are files.
 	Group, GroupCA, GroupToken string
-	PeerCA, ProxyCA            string // These files hold the authorities of the edge replicas.
+	PeerCA, ProxyCA            string // These files hold the CA certificates of the edge replicas.
 	XDS, Certificates          string // These are the addresses at which proxies reach the edge replicas.
 	XDSListen                  string
 	InPod                      bool
@@ -54,8 +54,8 @@ type Edge struct {
 	registry *registry.Registry
 }
 
-// Open opens the store, and returns all records. It leaves out records that are damaged, or sealed with a lost key: the
-// group sends them again.
+// Open opens the store, and returns all records. It leaves out records that are damaged or encrypted with a lost key,
+// because the group sends those records again.
 func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*store.Record, error) {
 	records, err := e.openReadable()
 	if err != nil {
@@ -65,16 +65,16 @@ func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*s
 		Credentials: func() []xds.Credentials { return e.pipe.Server().Credentials() }}
 	e.follower = &edge.Follower{Store: e.store, Cluster: e.Cluster, Address: e.Group, Token: e.GroupToken,
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(e.GroupCA, pki.ServerName) },
-		Seal:    func(c store.Change) (store.Change, error) { return recode(c, ring.Key.Seal) },
+		Seal:    func(c store.Change) (store.Change, error) { return convertSealed(c, ring.Key.Seal) },
 		Reports: acks.TakeOwn, Reported: acks.OwnChanged(),
-		Traffic: func(authority []byte) error { return e.pipe.TakeAuthority(authority) },
-		Keys:    e.keys.TakeNotice, KeyReport: e.keys.Report, Offer: e.offer, Log: e.Log,
+		Traffic: func(authority []byte) error { return e.pipe.StoreAuthority(authority) },
+		Keys:    e.keys.TakeNotice, KeyReport: e.keys.Report, Offer: e.newOffer, Log: e.Log,
 		Stamp: filepath.Join(e.DataDir, "copied")}
-	records, err = e.withoutUnsealable(records, ring.Checker(e.store))
+	records, err = e.dropUndecryptable(records, ring.Checker(e.store))
 	return e.store, records, err
 }
 
-// openReadable opens the store. If it is damaged, its readable part replaces it.
+// openReadable opens the store. If the store is damaged, openReadable replaces it with the part that can still be read.
 func (e *Edge) openReadable() (records []*store.Record, err error) {
 	dir := filepath.Join(e.DataDir, "store")
 	open := func() error {
@@ -95,12 +95,13 @@ func (e *Edge) openReadable() (records []*store.Record, err error) {
 	return records, err
 }
 
-// Attach sets the parts that are built from the store. Until then, only Monitor and CatchUp may be called.
+// Attach sets the components that are built from the store. Before Attach, only Monitor and CatchUp may be called.
 func (e *Edge) Attach(pipe *serving.Pipeline, clusters *registry.Registry) {
 	e.pipe, e.registry = pipe, clusters
 }
 
-// Monitor returns the monitor of this replica's standing. It reaches the other edge replicas as their proxies do.
+// Monitor returns a new health monitor for this replica. The monitor reaches the other edge replicas at the same
+// address that proxies use.
 func (e *Edge) Monitor() *standing.Monitor {
 	siblings := edge.Siblings{Address: e.Certificates,
 		TLS: func() (*tls.Config, error) { return enroll.Trust(e.ProxyCA, pki.ServerName) }}
@@ -109,19 +110,19 @@ func (e *Edge) Monitor() *standing.Monitor {
 	return m
 }
 
-// CatchUp waits until the store has all that the group has committed, and returns its index.
+// CatchUp waits until the store has everything that the group has committed, and returns the store's applied index.
 func (e *Edge) CatchUp(ctx context.Context) (uint64, error) {
 	err := e.follower.CatchUp(ctx)
 	return e.store.Applied(), err
 }
 
-// Route adds the route at which other edge replicas ask about this one's copy.
+// Route registers the HTTP handler through which other edge replicas query the state of this replica's copy.
 func (e *Edge) Route(pages *http.ServeMux) {
 	pages.HandleFunc("GET "+edge.CopyPath, e.follower.ServeCopy)
 }
 
-// withoutUnsealable removes the secrets that this replica's key does not open.
-func (e *Edge) withoutUnsealable(records []*store.Record, check func(*store.Record) error) ([]*store.Record, error) {
+// dropUndecryptable removes the secrets that this replica's key cannot decrypt from records and from the store.
+func (e *Edge) dropUndecryptable(records []*store.Record, check func(*store.Record) error) ([]*store.Record, error) {
 	var gone []store.Change
 	records = slices.DeleteFunc(records, func(rec *store.Record) bool {
 		err := check(rec)
@@ -147,12 +148,12 @@ func (e *Edge) Start(run loop.Starter) error {
 		return fmt.Errorf("member cluster %s has no API server", c.Name)
 	}
 	source.Only(serving.EndpointKinds...)
-	endpoints := serving.NewOwnEndpoints(c.Name, e.pipe)
-	endpoints.Hears, endpoints.Heard = source.Connected, source.Heard
+	endpoints := serving.NewEdgeEndpoints(c.Name, e.pipe)
+	endpoints.IsConnected, endpoints.LastContact = source.Connected, source.Heard
 	c.DeliverTo(endpoints.Observe)
 	e.follower.AskAgents = e.pipe.Server().AskAgents
 	run("following the group", e.follower.Run)
-	run("checking the store", e.watchCopy)
+	run("checking the store", e.watchForDamage)
 	run("aligning the indexes of fleets", e.pipe.AlignEdge)
 	run("watching the endpoints of the cluster", func(ctx context.Context) error {
 		e.registry.KeepFollowing(ctx, c)
@@ -167,15 +168,15 @@ func (e *Edge) Start(run loop.Starter) error {
 	return nil
 }
 
-// offer returns how the proxies of this cluster reach its edge replicas.
-func (e *Edge) offer() (edge.Offer, error) {
+// newOffer returns the addresses and the CA certificate with which this cluster's proxies reach its edge replicas.
+func (e *Edge) newOffer() (edge.Offer, error) {
 	authority, err := os.ReadFile(e.ProxyCA)
 	return edge.Offer{XDS: e.XDS, Certificates: e.Certificates, Authority: authority}, err
 }
 
-// watchCopy stops an edge replica whose store is damaged, so that the next start replaces what is lost. While the group
-// is away, it keeps serving from its memory, which is sound.
-func (e *Edge) watchCopy(ctx context.Context) error {
+// watchForDamage stops an edge replica whose store is damaged, so that the next start fetches the lost data. While the
+// group is unreachable, the replica keeps serving from memory, which is intact.
+func (e *Edge) watchForDamage(ctx context.Context) error {
 	damage := e.store.Watch(ctx)
 	if damage == nil {
 		return nil

@@ -14,9 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// An edge replica matters most while the group is away, so it answers `fleetgate status` by itself.
+// An edge replica matters most while the group is unreachable, so it answers `fleetgate status` by itself.
 
-// Describe turns a view into that of an edge replica.
+// Describe adds the state of this edge replica to a status view.
 func (e *Edge) Describe(v *api.View) {
 	v.Edge = &api.EdgeReplica{Cluster: e.follower.Cluster, Group: e.follower.Address, Ready: e.hasCopy(),
 		Connected: e.follower.Connected(), Current: e.follower.Current().UTC().Truncate(time.Second),
@@ -33,7 +33,7 @@ func (e *Edge) Describe(v *api.View) {
 		"for everything else, use the context of the cluster where Fleetgate is installed", e.Pod)
 }
 
-// hasCopy reports whether this replica has the configuration of its cluster, of whatever age.
+// hasCopy reports whether this replica has its cluster's configuration, even if that configuration is outdated.
 func (e *Edge) hasCopy() bool { return len(serving.CompleteClusters(e.store)) > 0 }
 
 // publishAuthority writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users
@@ -69,7 +69,7 @@ func (e *Edge) Readyz(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// Measure adds what only an edge replica has to a scrape.
+// Measure adds the metrics that only an edge replica has to m.
 func (e *Edge) Measure(m *metrics.Replica) {
-	m.Ready, m.Edge = e.hasCopy(), &metrics.Edge{Connected: e.follower.Connected(), Current: e.follower.Current()}
+	m.Ready, m.Edge = e.hasCopy(), &metrics.Edge{Connected: e.follower.Connected(), LastConfirmed: e.follower.Current()}
 }

@@ -24,7 +24,7 @@ func TestEdgeReplicaWithANewSealKeyKeepsItsDrains(t *testing.T) {
 	}
 	e := &Edge{Cluster: "east", Log: slog.New(slog.DiscardHandler), store: db}
 	secret := &store.Record{Key: store.Key{Cluster: "east", Namespace: "shop", Kind: record.KindSecret, Name: "tls"}}
-	_, err = e.withoutUnsealable([]*store.Record{secret}, func(*store.Record) error { return errors.New("another key") })
+	_, err = e.dropUndecryptable([]*store.Record{secret}, func(*store.Record) error { return errors.New("another key") })
 	if got := db.Drains(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("the drains are %v, want %v: %v", got, want, err)
 	}

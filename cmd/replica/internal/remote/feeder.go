@@ -25,34 +25,37 @@ import (
 // who can create pods there can read the cluster's Secrets anyway.
 const edgeAccount = "fleetgate-edge"
 
-// A Feeder sends edge replicas their copy, and voters the keys, on every member of the group that issues certificates.
+// A Feeder sends edge replicas their copy of the store, and sends voters the group's keys. It runs on every member of
+// the group that issues certificates.
 type Feeder struct {
 	Store    *store.Store
 	Keys     *keys.Keyring
 	KeysDir  string
 	Issuer   *serving.Issuer
 	Standing *standing.Monitor
-	Report   func(xds.Report)    // Report takes the reports of the edge replicas' proxies.
+	Report   func(xds.Report)    // Report receives the reports of the edge replicas' proxies.
 	Group    func() *group.Group // Group returns nil until this replica has joined.
 	Log      *slog.Logger
 }
 
-// Route adds the routes of edge replicas and voters, whose pods are authenticated by pods. It returns the feed.
+// Route registers the HTTP handlers for edge replicas and voters, and returns the feed for edge replicas. The pods
+// server authenticates the callers.
 func (f *Feeder) Route(pages *http.ServeMux, pods *enroll.Server) *edge.Feed {
-	feed := f.feed(pods)
+	feed := f.newFeed(pods)
 	pages.Handle("POST "+edge.Path, feed)
 	pages.Handle("POST "+keysPath, f.serveKeys(pods))
 	return feed
 }
 
-// feed returns the handler that sends edge replicas their copy of the store. Their proxies report through this
-// replica, so the leader treats them like all others: they count for statuses, and records that they reject are pinned.
-func (f *Feeder) feed(pods *enroll.Server) *edge.Feed {
-	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.offerEdge, Keys: f.Keys.Notice,
-		Admit: f.admitEdge, Refuse: f.referEdges, Age: f.Standing.Age,
-		Open: func(c store.Change) (store.Change, error) { return recode(c, f.Keys.Key.Open) },
+// newFeed returns the handler that sends edge replicas their copy of the store. The edge replicas' proxies report
+// through this replica, so the leader treats them like any other proxy: they count for statuses, and records that they
+// reject are pinned.
+func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
+	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.forwardOffer, Keys: f.Keys.Notice,
+		Admit: f.admitEdge, Refuse: f.refuseEdges, Age: f.Standing.Age,
+		Open: func(c store.Change) (store.Change, error) { return convertSealed(c, f.Keys.Key.Open) },
 		Authenticate: func(w http.ResponseWriter, req *http.Request, cluster string) (string, bool) {
-			pod, ok := pods.Pod(w, req, cluster, checkEdge)
+			pod, ok := pods.Pod(w, req, cluster, checkEdgePod)
 			return pod.Name, ok
 		},
 		Traffic: func(cluster string) ([]byte, error) {
@@ -73,7 +76,7 @@ func (f *Feeder) feed(pods *enroll.Server) *edge.Feed {
 // edgeTimeout bounds how long a replica waits for the leader on behalf of an edge replica.
 const edgeTimeout = 10 * time.Second
 
-func checkEdge(p enroll.Pod) error {
+func checkEdgePod(p enroll.Pod) error {
 	if p.Namespace != registration.Namespace || p.ServiceAccount != edgeAccount {
 		return fmt.Errorf("%w: service account %s/%s is not that of edge replicas, %s/%s", enroll.ErrDenied, p.Namespace,
 			p.ServiceAccount, registration.Namespace, edgeAccount)
@@ -81,8 +84,8 @@ func checkEdge(p enroll.Pod) error {
 	return nil
 }
 
-// offerEdge has the leader move the proxies of a cluster to its edge replicas.
-func (f *Feeder) offerEdge(ctx context.Context, cluster string, o edge.Offer) error {
+// forwardOffer asks the leader to move the proxies of a cluster to the cluster's edge replicas.
+func (f *Feeder) forwardOffer(ctx context.Context, cluster string, o edge.Offer) error {
 	g := f.Group()
 	if g == nil {
 		return group.ErrNoLeader
@@ -98,15 +101,16 @@ func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	switch s := f.Standing.Check(ctx); {
 	case s.Referral.Reason != "":
 		return errors.New(s.Referral.Reason)
-	case s.Trouble != nil && f.Store.Applied() < copied:
-		return fmt.Errorf("%w, and the copy of the edge replica is newer", s.Trouble)
+	case s.Problem != nil && f.Store.Applied() < copied:
+		return fmt.Errorf("%w, and the copy of the edge replica is newer", s.Problem)
 	}
 	return nil
 }
 
-// referEdges implements edge.Feed.Refuse.
-func (f *Feeder) referEdges() error {
-	if to := f.Standing.Standing().Referral; to.Patience > 0 { // An edge replica cannot just look, and come back.
+// refuseEdges implements edge.Feed.Refuse.
+func (f *Feeder) refuseEdges() error {
+	// Without Patience, a referral asks clients to try other replicas and come back. An edge replica cannot do that.
+	if to := f.Standing.Health().Referral; to.Patience > 0 {
 		return errors.New(to.Reason)
 	}
 	return nil
@@ -116,7 +120,7 @@ func (f *Feeder) referEdges() error {
 func (f *Feeder) serveKeys(pods *enroll.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		cluster := req.URL.Query().Get("cluster")
-		pod, ok := pods.Pod(w, req, cluster, func(p enroll.Pod) error { return f.checkVoter(cluster, p) })
+		pod, ok := pods.Pod(w, req, cluster, func(p enroll.Pod) error { return f.checkVoterPod(cluster, p) })
 		if !ok {
 			return
 		}
@@ -131,8 +135,9 @@ func (f *Feeder) serveKeys(pods *enroll.Server) http.HandlerFunc {
 	}
 }
 
-// checkVoter returns an error unless a pod is the voter of a cluster that may have one.
-func (f *Feeder) checkVoter(cluster string, p enroll.Pod) error {
+// checkVoterPod returns an error unless the cluster is allowed to run a voter, and the pod has the voter's service
+// account.
+func (f *Feeder) checkVoterPod(cluster string, p enroll.Pod) error {
 	if entry, _ := f.Store.Cluster(cluster); !entry.Voter {
 		return fmt.Errorf("%w: no voter may run in member cluster %s: allow it with fleetgate cluster voter %s",
 			enroll.ErrDenied, cluster, cluster)

@@ -53,7 +53,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 			req.Header.Set("Authorization", "Bearer "+c.token)
 		}
 		got := httptest.NewRecorder()
-		feed := f.feed(pods)
+		feed := f.newFeed(pods)
 		feed.Admit = nil // this replica has no store
 		feed.ServeHTTP(got, req)
 		if got.Code != c.want {
@@ -77,14 +77,14 @@ func TestSecretsAreSealedForTheEdge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content := record.NewContent(replicatest.Encoded(t, record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
+	content := record.NewContent(replicatest.EncodeContent(t, record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
 		nil)
 	before := store.Change{Key: k, Record: &store.Record{Key: k, Cur: content, Prev: &content}}
-	sent, err := recode(before, own[0].Open)
+	sent, err := convertSealed(before, own[0].Open)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, err := recode(sent, own[1].Seal)
+	stored, err := convertSealed(sent, own[1].Seal)
 	if err != nil || stored.Record.Cur.Hash != content.Hash || before.Record.Cur.Hash != content.Hash {
 		t.Fatalf("%+v, %v", stored.Record, err)
 	}

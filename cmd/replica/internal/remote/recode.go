@@ -8,27 +8,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// recode returns c with the sealed bytes of its record converted by f. The hash of the record stays the same, since the
-// group identifies the record by it.
-func recode(c store.Change, f func(b, additional []byte) ([]byte, error)) (store.Change, error) {
+// convertSealed returns c with the sealed bytes of its Secret record converted by f, which encrypts or decrypts them.
+// The record's hash stays the same, because the group identifies the record by that hash.
+func convertSealed(c store.Change, f func(b, additional []byte) ([]byte, error)) (store.Change, error) {
 	if c.Key.Kind != record.KindSecret || c.Record == nil {
 		return c, nil
 	}
 	out := *c.Record
 	var err error
-	if out.Cur, err = recodeSecret(c.Key, out.Cur, f); err == nil && out.Prev != nil {
+	if out.Cur, err = convertSecret(c.Key, out.Cur, f); err == nil && out.Prev != nil {
 		var prev store.Content
-		prev, err = recodeSecret(c.Key, *out.Prev, f)
+		prev, err = convertSecret(c.Key, *out.Prev, f)
 		out.Prev = &prev
 	}
 	c.Record = &out
 	return c, err
 }
 
-func recodeSecret(k store.Key, c store.Content, f func(b, additional []byte) ([]byte, error)) (store.Content, error) {
+func convertSecret(k store.Key, c store.Content, f func(b, additional []byte) ([]byte, error)) (store.Content, error) {
 	var s record.Secret
 	if err := record.UnmarshalWhole(c.Payload, &s); err != nil || len(s.Sealed) == 0 {
-		return c, nil // An unreadable record is set aside, and affects no other.
+		return c, nil // Assembly skips an unreadable record, so other records are unaffected.
 	}
 	var err error
 	if s.Sealed, err = f(s.Sealed, translate.SecretContext(k)); err != nil {

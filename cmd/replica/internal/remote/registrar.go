@@ -17,12 +17,12 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
-// A Registrar records the edge replicas and voters of member clusters, and prints their manifests. Only the leader's is
-// asked.
+// A Registrar records the edge replicas and voters of member clusters, and renders their manifests. Only the leader's
+// Registrar receives requests.
 type Registrar struct {
 	Image         string
-	ProxyCA       string // ProxyCA is the file with the authority of the group's xDS servers.
-	Reach         registry.Reach
+	ProxyCA       string // ProxyCA is the file with the CA certificate of the group's xDS servers.
+	Reach         registry.GroupAddresses
 	InstalledIn   string            // InstalledIn is the namespace of the installation in the home cluster.
 	VoterSettings map[string]string // VoterSettings holds the environment variables that a voter inherits.
 
@@ -40,12 +40,12 @@ type edgeRequest struct {
 	Edge    store.Edge
 }
 
-// Handle registers the handler for the offers of edge replicas.
+// Handle registers the handler through which edge replicas advertise their addresses.
 func (r *Registrar) Handle(m call.Mux) { edgeCall.Handle(m, r.recordEdge) }
 
 // recordEdge records the edge replicas of a member cluster. From then on the fleets of the cluster use them.
 func (r *Registrar) recordEdge(ctx context.Context, q edgeRequest) (none call.Empty, err error) {
-	if err := registry.CheckOffer(q.Edge); err != nil {
+	if err := registry.ValidateEdge(q.Edge); err != nil {
 		return none, err
 	}
 	if entry, _ := r.Store.Cluster(q.Cluster); reflect.DeepEqual(entry.Edge, &q.Edge) {
@@ -55,7 +55,8 @@ func (r *Registrar) recordEdge(ctx context.Context, q edgeRequest) (none call.Em
 	return none, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Edge = &q.Edge })
 }
 
-// EdgeManifests returns the manifests of a registered cluster's edge replicas, or moves its proxies back to the group.
+// EdgeManifests returns the manifests of a registered cluster's edge replicas. If q.Remove is set, it moves the
+// cluster's proxies back to the group instead.
 func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answer api.ClusterAnswer, err error) {
 	if q.Remove {
 		return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
@@ -87,13 +88,13 @@ func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answe
 		manifests, err = registry.WorkloadOf(w).Adapt(manifests)
 	}
 	if err == nil {
-		err = r.Registry.KeepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.EdgeWorkload })
+		err = r.Registry.StoreWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.EdgeWorkload })
 	}
 	return api.ClusterAnswer{Manifests: manifests, Workload: &w}, err
 }
 
-// VoterManifests returns the manifests of the voter of a member cluster. For the cluster in which Fleetgate was
-// installed, these only give an address to one of its replicas.
+// VoterManifests returns the manifests of a member cluster's voter. For the cluster in which Fleetgate was installed,
+// the manifests only give one of the existing replicas an external address.
 func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (answer api.ClusterAnswer, err error) {
 	if q.Remove {
 		return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
@@ -119,13 +120,13 @@ func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (ans
 	if q.Address != "" {
 		w.Address = &q.Address
 	}
-	pod := r.Registry.HomeOf(q.Cluster)
+	pod := r.Registry.ReplicaPodIn(q.Cluster)
 	if answer, err = r.renderVoter(q.Cluster, pod, w); err != nil || answer.Manifests == "" {
 		return answer, err
 	}
 	answer.Workload = &w
 	if answer.Manifests, err = registry.WorkloadOf(w).Adapt(answer.Manifests); err == nil {
-		err = r.Registry.KeepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
+		err = r.Registry.StoreWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
 	}
 	if err != nil || entry.Voter || pod != "" {
 		return answer, err
@@ -133,8 +134,8 @@ func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (ans
 	return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Voter = true })
 }
 
-// renderVoter returns the manifests of a voter, or a note that says what they wait for. home is the pod of a replica
-// that was installed in the cluster, "" = none.
+// renderVoter returns the manifests of a voter, or a note that explains why they cannot be rendered yet. home is the
+// pod of a replica that was installed in the cluster, or "" if there is none.
 func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer api.ClusterAnswer, err error) {
 	address := ""
 	if w.Address != nil {
@@ -149,7 +150,7 @@ func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer ap
 		answer.Manifests = registration.Relocate(answer.Manifests, r.InstalledIn)
 		return answer, err
 	}
-	peers, why := r.peersOutside(registration.VoterPod(cluster))
+	peers, why := r.externalPeers(registration.VoterPod(cluster))
 	if why != "" {
 		return api.ClusterAnswer{Notes: []string{why}}, nil
 	}
@@ -163,14 +164,14 @@ func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer ap
 	return answer, err
 }
 
-// peersOutside returns the addresses of all replicas except one. If other clusters cannot reach all of them yet, it
-// returns the reason instead.
-func (r *Registrar) peersOutside(except string) (peers []string, why string) {
+// externalPeers returns the addresses of all replicas, apart from the replica in the pod except. If other clusters
+// cannot reach all of the addresses yet, it returns the reason instead.
+func (r *Registrar) externalPeers(except string) (peers []string, why string) {
 	for _, m := range r.Members() {
 		if strings.HasPrefix(m.ID, except+"-") {
 			continue
 		}
-		if registry.InsideCluster(m.Address) {
+		if registry.IsClusterLocal(m.Address) {
 			return nil, fmt.Sprintf("other clusters cannot reach replica %s at %s: of the replicas where Fleetgate was "+
 				"installed, keep one (kubectl -n %s scale statefulset/fleetgate --replicas=1), and apply what fleetgate "+
 				"cluster voter prints for that cluster, whose Service fleetgate-voter must get an address", m.ID, m.Address,

@@ -32,14 +32,14 @@ import (
 
 // Voter holds the settings of a voter.
 type Voter struct {
-	Cluster             string // Cluster is empty if this replica is no voter.
+	Cluster             string // Cluster is empty if this replica is not a voter.
 	Peers               []string
-	GroupCA, GroupToken string // These are files.
-	Reach               registry.Reach
+	GroupCA, GroupToken string // GroupCA and GroupToken are file paths.
+	Reach               registry.GroupAddresses
 }
 
-// IsOnlyReplica returns a function that reports whether this replica is the voter of a proxy's cluster, and the only
-// address that the proxy has.
+// IsOnlyReplica returns a function that reports whether this replica is the voter of a proxy's cluster, and is also the
+// only replica whose address the proxy knows.
 func (v Voter) IsOnlyReplica(db *store.Store) func(xds.Identity) bool {
 	return func(proxy xds.Identity) bool {
 		if v.Cluster == "" || proxy.Cluster != v.Cluster {
@@ -71,8 +71,8 @@ func (v Voter) RequestKeys(ctx context.Context) (keys map[string][]byte, err err
 	return nil, errors.Join(errs...)
 }
 
-// ServeOwnCluster makes the Envoys of this voter's cluster connect to the voter once it has their configuration, unless
-// the cluster also has edge replicas.
+// ServeOwnCluster makes the Envoys of this voter's cluster connect to the voter, once the voter has their
+// configuration. It does nothing while the cluster has edge replicas.
 func (v Voter) ServeOwnCluster(ctx context.Context, s *session.Session) error {
 	events, cancel := s.Store.Subscribe()
 	defer cancel()
@@ -85,7 +85,7 @@ func (v Voter) ServeOwnCluster(ctx context.Context, s *session.Session) error {
 	defer retry.Stop()
 	for check := true; ; {
 		if check && s.Group.Ready() == nil {
-			check = v.offer(ctx, s) != nil
+			check = v.advertise(ctx, s) != nil
 		}
 		select {
 		case <-ctx.Done():
@@ -100,7 +100,7 @@ func (v Voter) ServeOwnCluster(ctx context.Context, s *session.Session) error {
 	}
 }
 
-func (v Voter) offer(ctx context.Context, s *session.Session) error {
+func (v Voter) advertise(ctx context.Context, s *session.Session) error {
 	entry, _ := s.Store.Cluster(v.Cluster)
 	if !entry.Voter || registry.UsesEdgeReplicas(entry) {
 		return nil

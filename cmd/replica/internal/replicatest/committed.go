@@ -15,32 +15,32 @@ import (
 // Cluster is the member cluster of the tests.
 const Cluster = "dev"
 
-// Controller is their controller name.
+// Controller is the GatewayClass controller name of the tests.
 const Controller = "fleetgate.io/gatewayclass-controller"
 
-// Committed is a store with the records that the owner of all shards would commit.
-type Committed struct {
+// Store is a test store. Its methods commit records as the owner of all shards would.
+type Store struct {
 	t   testing.TB
 	DB  *store.Store
-	Seq uint64 // of the owner's last proposal
+	Seq uint64 // sequence number of the owner's last proposal
 }
 
 // NewCommitted returns an empty store whose only shard covers Cluster.
-func NewCommitted(t testing.TB) *Committed {
+func NewCommitted(t testing.TB) *Store {
 	t.Helper()
 	db, err := store.Open(filepath.Join(t.TempDir(), "store"), store.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	c := &Committed{t: t, DB: db}
+	c := &Store{t: t, DB: db}
 	c.Apply(store.Command{Table: &store.TableCommand{Shards: []store.Shard{{ID: 1, Cluster: Cluster, Owner: "owner",
 		Epoch: 1}}}})
 	return c
 }
 
 // Apply commits a command, which must succeed.
-func (c *Committed) Apply(cmd store.Command) {
+func (c *Store) Apply(cmd store.Command) {
 	c.t.Helper()
 	data, err := store.EncodeCommand(cmd)
 	if err != nil {
@@ -76,8 +76,8 @@ func Compile(t testing.TB, config translate.Config, manifests string) map[record
 	return compiler.Records()
 }
 
-// Put commits the records compiled from these manifests, and deletes all others.
-func (c *Committed) Put(manifests string) {
+// Put commits the records compiled from manifests, and deletes all other records.
+func (c *Store) Put(manifests string) {
 	c.t.Helper()
 	records := Compile(c.t, translate.Config{Cluster: Cluster}, manifests)
 	put := &store.PutCommand{}
@@ -96,21 +96,21 @@ func (c *Committed) Put(manifests string) {
 }
 
 // Propose commits operations as the owner's proposal.
-func (c *Committed) Propose(ops ...store.Op) {
+func (c *Store) Propose(ops ...store.Op) {
 	c.t.Helper()
 	c.Seq++
 	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq, Ops: ops}})
 }
 
-// Swept commits the end of the first sweep of the only shard.
-func (c *Committed) Swept() {
+// FinishSweep commits the end of the first sweep of the only shard, which makes the cluster's configuration complete.
+func (c *Store) FinishSweep() {
 	c.t.Helper()
 	c.Seq++
 	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq, Swept: true}})
 }
 
-// Records returns all records, as a store passes them on when it is opened.
-func (c *Committed) Records() (all []*store.Record) {
+// Records returns all records, in the form in which a store delivers them when it is opened.
+func (c *Store) Records() (all []*store.Record) {
 	c.t.Helper()
 	if err := c.DB.Scan(func(r *store.Record) error { all = append(all, r); return nil }); err != nil {
 		c.t.Fatal(err)
@@ -118,8 +118,8 @@ func (c *Committed) Records() (all []*store.Record) {
 	return all
 }
 
-// Encoded returns the content of a record.
-func Encoded(t *testing.T, v any) *store.Content {
+// EncodeContent encodes v as the content of a record.
+func EncodeContent(t *testing.T, v any) *store.Content {
 	t.Helper()
 	b, err := record.Marshal(v)
 	if err != nil {

@@ -2,7 +2,8 @@ package replicatest
 
 import "strings"
 
-// GatewayWith returns a GatewayClass, and the Gateway default/gw with an HTTP listener on each port.
+// GatewayWith returns the manifests of a GatewayClass and of the Gateway default/gw, with an HTTP listener on each
+// port.
 func GatewayWith(ports ...string) string {
 	listeners := ""
 	for _, p := range ports {
@@ -23,7 +24,7 @@ spec:
 `)
 }
 
-// OneBackend is a route of that Gateway, with its Service and one endpoint.
+// OneBackend holds the manifests of an HTTPRoute for the Gateway default/gw, the route's Service, and one endpoint.
 const OneBackend = `
 ---
 apiVersion: gateway.networking.k8s.io/v1

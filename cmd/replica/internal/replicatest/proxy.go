@@ -15,14 +15,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Identify is an xds.Config.Identify for which every client is a proxy of the Gateway default/gw.
+// Identify implements xds.Config.Identify. It identifies every client as a proxy of the Gateway default/gw.
 func Identify(*tls.ConnectionState) (xds.Identity, error) {
 	return xds.Identity{Cluster: Cluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
 }
 
-// Listens connects a proxy that subscribes to listeners. next ACKs the next response and returns its names, with "-"
-// before those of removed listeners.
-func Listens(t *testing.T, s *xds.Server) (next func() []string) {
+// WatchListeners connects a proxy that subscribes to listeners. next ACKs the next response and returns its listener
+// names. The names of removed listeners have the prefix "-".
+func WatchListeners(t *testing.T, s *xds.Server) (next func() []string) {
 	t.Helper()
 	answer := Asks(t, s, resource.Listener)
 	return func() (out []string) {
@@ -39,7 +39,7 @@ func Listens(t *testing.T, s *xds.Server) (next func() []string) {
 	}
 }
 
-// Asks connects a proxy that subscribes to one type. next returns the next response and ACKs it.
+// Asks connects a proxy that subscribes to one resource type. next returns the next response and ACKs it.
 func Asks(t *testing.T, s *xds.Server, ty resource.Type,
 	names ...string) (next func() *discovery.DeltaDiscoveryResponse) {
 	t.Helper()

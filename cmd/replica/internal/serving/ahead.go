@@ -15,31 +15,35 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// This file sends endpoints to proxies ahead of the Raft log, so that they learn of dead pods even without a quorum.
-// The owner of a shard sends every change of endpoints to all replicas at once, and repeats it each second until it is
-// committed. A replica serves the newest update that it received until that owner has committed the same or newer
-// endpoints. If the shard has a new owner by then, the update stays until that one sends another or confirms the log
-// (confirm.go): a replica that was cut off replays entries of the new owner that are older than the update.
+// This file sends endpoints to proxies before the Raft log commits them, so that proxies learn of dead pods even
+// without a quorum. The owner of a shard sends every endpoint change to all replicas at once, and repeats it each
+// second until it is committed. A replica serves the newest update that it received until that owner has committed the
+// same or newer endpoints.
+//
+// If the shard gets a new owner first, the update stays until the new owner sends another update or confirms the log
+// (confirm.go). The log alone is not enough: a replica that was cut off may replay entries of the new owner that are
+// older than the update.
 
-// ahead is an update that is served, and the time at which it first arrived.
-type ahead struct {
+// uncommittedUpdate is an endpoint update that is served before it is committed, and the time at which it first
+// arrived.
+type uncommittedUpdate struct {
 	shard.EndpointUpdate
-	arrived time.Time
+	arrivedAt time.Time
 }
 
-// TakeUncommitted serves endpoints that are newer than the served ones, and remembers them, since endpoints that are
-// committed later may be older.
+// TakeUncommitted serves each update that is newer than the endpoints that are currently served. It remembers the
+// updates, because endpoints that are committed later may be older.
 func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range all {
 		old, was := p.uncommitted[a.Key]
 		rec, err := p.db.Get(a.Key)
-		if was && !a.Newer(old.EndpointUpdate) || p.logged[a.Key].supersedes(a) || err != nil || rec == nil ||
+		if was && !a.Newer(old.EndpointUpdate) || p.lastProposal[a.Key].supersedes(a) || err != nil || rec == nil ||
 			a.Epoch < p.epoch(a.Key) {
 			continue
 		}
-		p.uncommitted[a.Key] = ahead{a, time.Now()}
+		p.uncommitted[a.Key] = uncommittedUpdate{a, time.Now()}
 		if p.serveEndpoints(a.Key, a.Payload, p.server.Endpoints) {
 			continue
 		}
@@ -52,9 +56,9 @@ func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 	}
 }
 
-// SentAhead implements shard.Config.SentAhead.
+// SentAhead implements shard.Config.SentAhead. It returns the uncommitted endpoints from a shard's former owners.
 func (p *Pipeline) SentAhead(of store.Shard) (out []shard.EndpointUpdate) {
-	for k, a := range p.uncommittedNow() {
+	for k, a := range p.copyUncommitted() {
 		if a.Epoch < of.Epoch && of.Covers(k) {
 			out = append(out, a.EndpointUpdate)
 		}
@@ -62,8 +66,8 @@ func (p *Pipeline) SentAhead(of store.Shard) (out []shard.EndpointUpdate) {
 	return out
 }
 
-// serveEndpoints passes the resources for the payload of an endpoints record to serve, and reports whether it was
-// usable. The caller holds mu.
+// serveEndpoints builds the xDS resources for the payload of an endpoints record, and passes them to serve. It reports
+// whether the payload was usable. The caller holds mu.
 func (p *Pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string, []resource.Resource)) bool {
 	byFleet, err := p.state.UncommittedEndpoints(k, func(of record.Key) ([]byte, bool) {
 		if of == k {
@@ -76,7 +80,7 @@ func (p *Pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string
 		return false
 	}
 	for f, resources := range byFleet {
-		p.guard(f, func() { serve(f, resources) })
+		p.recoverForFleet(f, func() { serve(f, resources) })
 	}
 	return true
 }
@@ -102,17 +106,17 @@ func (p *Pipeline) shardOf(k store.Key) (_ store.Shard, ok bool) {
 	return store.Shard{}, false
 }
 
-// logged identifies the last committed proposal that contained the endpoints of a key.
-type logged struct{ epoch, seq uint64 }
+// proposalID identifies a committed proposal by its shard epoch and sequence number.
+type proposalID struct{ epoch, seq uint64 }
 
-// supersedes reports whether the log already contains the update, or something newer from its owner.
-func (l logged) supersedes(a shard.EndpointUpdate) bool {
+// supersedes reports whether the proposal already contains the update a, or newer endpoints.
+func (l proposalID) supersedes(a shard.EndpointUpdate) bool {
 	return l.epoch > a.Epoch || l.epoch == a.Epoch && l.seq > a.After
 }
 
-// dropCommitted drops uncommitted endpoints once their owner has committed the same or newer ones, or their deletion.
-// Since messages can be lost or late, the dropped endpoints may be older than the committed ones, which are then
-// served. The caller holds mu.
+// dropCommitted drops uncommitted endpoints once their owner has committed the same endpoints, newer endpoints, or a
+// deletion. Messages can be lost or late, so the dropped endpoints may be older than the committed endpoints. In that
+// case dropCommitted serves the committed endpoints. The caller holds mu.
 func (p *Pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) {
 	if put == nil {
 		return
@@ -121,9 +125,9 @@ func (p *Pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) 
 		if op.Key.Kind != record.KindEndpoints {
 			continue
 		}
-		now := logged{put.Epoch, put.Seq}
+		now := proposalID{put.Epoch, put.Seq}
 		if op.Content != nil {
-			p.logged[op.Key] = now
+			p.lastProposal[op.Key] = now
 		}
 		a, ok := p.uncommitted[op.Key]
 		if !ok || a.Epoch != put.Epoch || !now.supersedes(a.EndpointUpdate) {
@@ -139,44 +143,46 @@ func (p *Pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) 
 	}
 }
 
-// serveCommitted serves endpoints from the log in place of uncommitted ones. The caller holds mu.
+// serveCommitted serves endpoints from the log in place of uncommitted endpoints. The caller holds mu.
 func (p *Pipeline) serveCommitted(fleet string, resources []resource.Resource) {
-	p.server.Apply([]xds.Update{{Fleet: fleet, Index: p.fleets[fleet], Resources: resources}})
+	p.server.Apply([]xds.Update{{Fleet: fleet, Index: p.lastChange[fleet], Resources: resources}})
 }
 
-// dropDeleted forgets a deleted record. Endpoints from an owner may be newer than the deletion, and stay. The caller
-// holds mu.
+// dropDeleted forgets a deleted record. Uncommitted endpoints that came from a shard owner are kept, because they may
+// be newer than the deletion. The caller holds mu.
 func (p *Pipeline) dropDeleted(c store.Change) {
 	if c.Record != nil {
 		return
 	}
-	delete(p.logged, c.Key)
-	if p.confirming.call == nil {
+	delete(p.lastProposal, c.Key)
+	if p.confirmState.callOwner == nil {
 		delete(p.uncommitted, c.Key)
 	}
 }
 
-// doubtStale has the owners asked if there are uncommitted endpoints of a former owner. The caller holds mu.
-func (p *Pipeline) doubtStale() {
+// recheckStaleEndpoints wakes recheckUncommitted if any uncommitted endpoints came from a shard's former owner. The
+// caller holds mu.
+func (p *Pipeline) recheckStaleEndpoints() {
 	for k, a := range p.uncommitted {
 		if a.Epoch != p.epoch(k) {
-			loop.Notify(p.confirming.doubted)
+			loop.Notify(p.confirmState.recheck)
 			return
 		}
 	}
 }
 
-// uncommittedNow returns a copy of the uncommitted endpoints.
-func (p *Pipeline) uncommittedNow() map[store.Key]ahead {
+// copyUncommitted returns a copy of the uncommitted endpoints.
+func (p *Pipeline) copyUncommitted() map[store.Key]uncommittedUpdate {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return maps.Clone(p.uncommitted)
 }
 
-func sameUpdate(a, b ahead) bool { return a.Epoch == b.Epoch && a.Seq == b.Seq }
+func sameUpdate(a, b uncommittedUpdate) bool { return a.Epoch == b.Epoch && a.Seq == b.Seq }
 
-// revert serves the committed endpoints in place of updates, unless newer ones have arrived since.
-func (p *Pipeline) revert(updates map[store.Key]ahead) {
+// revertToCommitted replaces the given updates with the committed endpoints. It skips a key for which a newer update
+// has arrived.
+func (p *Pipeline) revertToCommitted(updates map[store.Key]uncommittedUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for k, a := range updates {
@@ -190,8 +196,9 @@ func (p *Pipeline) revert(updates map[store.Key]ahead) {
 	}
 }
 
-// newest returns r with uncommitted endpoints in place of the committed ones, if there are any. The caller holds mu.
-func (p *Pipeline) newest(fleet string, r resource.Resource) resource.Resource {
+// withUncommitted returns r with its committed endpoints replaced by uncommitted endpoints, if there are any. The
+// caller holds mu.
+func (p *Pipeline) withUncommitted(fleet string, r resource.Resource) resource.Resource {
 	if r.Type != resource.Endpoints || len(p.uncommitted) == 0 {
 		return r
 	}
@@ -204,7 +211,7 @@ func (p *Pipeline) newest(fleet string, r resource.Resource) resource.Resource {
 		if i := slices.IndexFunc(byFleet[fleet],
 			func(ahead resource.Resource) bool { return ahead.Name == r.Name }); err == nil && i >= 0 {
 			r.Bytes, r.Version = byFleet[fleet][i].Bytes, byFleet[fleet][i].Version
-			return r // includes the uncommitted endpoints of all its parts
+			return r // r now includes the uncommitted endpoints of all its parts.
 		}
 	}
 	return r

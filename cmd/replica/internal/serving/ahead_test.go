@@ -18,7 +18,7 @@ import (
 func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	type of struct {
 		t   *testing.T
-		c   *replicatest.Committed
+		c   *replicatest.Store
 		p   *Pipeline
 		op  store.Op
 		seq uint64
@@ -58,7 +58,7 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	}
 	confirm := func(o *of, pending ...shard.EndpointUpdate) {
 		_, shards := o.c.DB.Table()
-		o.p.confirming.call = func(context.Context, string, []byte) ([]byte, error) {
+		o.p.confirmState.callOwner = func(context.Context, string, []byte) ([]byte, error) {
 			return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.DB.Applied(), Updates: pending,
 				Unheard: map[string]time.Duration{replicatest.Cluster: o.unheard}})
 		}
@@ -141,7 +141,7 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 		}, "x"},
 		{"an answer confirms what a former owner has sent during the call", func(o *of) {
 			late := say(o, "x")
-			o.p.confirming.call = func(context.Context, string, []byte) ([]byte, error) {
+			o.p.confirmState.callOwner = func(context.Context, string, []byte) ([]byte, error) {
 				o.p.TakeUncommitted([]shard.EndpointUpdate{late})
 				handOver(o)
 				_, shards := o.c.DB.Table()

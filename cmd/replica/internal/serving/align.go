@@ -11,19 +11,20 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// A proxy reports the index of its fleet's last change as its replica knows it, and the leader compares that with its
-// own. The two differ if one of them has applied several entries in one step, or has started from its disk. If the
-// leader's is higher, it would wait for an ACK that never comes. So each replica raises its indexes to those of the
-// leader, once it serves them. That sends nothing to proxies.
+// A proxy reports the index of its fleet's last change, as computed by the proxy's replica. The leader compares that
+// index with its own index for the fleet. The two differ if either replica has applied several entries in one step, or
+// has started from its disk. If the leader's index is higher, the leader would wait for an ACK that never comes. Each
+// replica therefore raises its indexes to the leader's, once it has served the log that far. Raising an index sends
+// nothing to proxies.
 
-// AlignCall is the name of the call that returns the leader's fleetIndexes. Its body is the index after which they are
-// wanted.
+// AlignCall is the name of the call that returns the leader's fleetIndexes. The request body is an index, and the
+// answer lists only the fleets that changed after that index.
 const AlignCall = "fleet-indexes"
 
-// alignInterval is how often a replica compares its indexes, while there are changes.
+// alignInterval is how often a replica compares its indexes with the leader's while changes arrive.
 const alignInterval = time.Second
 
-// fleetIndexes holds the index of the last change of some fleets.
+// fleetIndexes holds a replica's served index, and the index of each listed fleet's last change.
 type fleetIndexes struct {
 	Served uint64            `json:"served"`
 	Fleets map[string]uint64 `json:"fleets"`
@@ -34,7 +35,7 @@ func (p *Pipeline) indexesAfter(index uint64) fleetIndexes {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	out := fleetIndexes{Served: p.ServedIndex(), Fleets: map[string]uint64{}}
-	for fleet, last := range p.fleets {
+	for fleet, last := range p.lastChange {
 		if last > index {
 			out.Fleets[fleet] = last
 		}
@@ -42,40 +43,42 @@ func (p *Pipeline) indexesAfter(index uint64) fleetIndexes {
 	return out
 }
 
-// raise adopts the indexes that are higher than this replica's. It returns the index up to which both agree.
-func (p *Pipeline) raise(to fleetIndexes) (aligned uint64) {
+// raiseIndexes adopts each fleet index in to that is higher than this replica's. It returns the index up to which both
+// replicas agree.
+func (p *Pipeline) raiseIndexes(to fleetIndexes) (aligned uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for fleet, index := range to.Fleets {
-		own, known := p.fleets[fleet]
-		if known && own < index && index <= p.served && !p.missedStep[fleet] && !p.complete.withholds(fleet) {
-			p.fleets[fleet] = index
+		own, known := p.lastChange[fleet]
+		if known && own < index && index <= p.servedIndex && !p.needsFullUpdate[fleet] &&
+			!p.completeness.isWithheld(fleet) {
+			p.lastChange[fleet] = index
 			p.server.Apply([]xds.Update{{Fleet: fleet, Index: index}})
 		}
 	}
-	return min(p.served, to.Served)
+	return min(p.servedIndex, to.Served)
 }
 
-// AlignWithLeader raises the indexes of fleets to those of the leader, until ctx is done.
+// AlignWithLeader periodically raises this replica's fleet indexes to the leader's, until ctx is done.
 func (p *Pipeline) AlignWithLeader(ctx context.Context, g *group.Group) error {
 	var term, aligned uint64
 	loop.Every(ctx, alignInterval, func() {
 		if now := g.Term(); now != term {
 			term, aligned = now, 0
 		}
-		if served, _, _ := p.progressNow(); aligned >= served {
+		if served, _, _ := p.currentProgress(); aligned >= served {
 			return
 		}
-		if to, err := askIndexes(ctx, g, aligned); err != nil {
+		if to, err := fetchLeaderIndexes(ctx, g, aligned); err != nil {
 			p.log.Debug("the leader did not return the indexes of fleets, retrying", "err", err)
 		} else {
-			aligned = p.raise(to)
+			aligned = p.raiseIndexes(to)
 		}
 	})
 	return nil
 }
 
-func askIndexes(ctx context.Context, g *group.Group, after uint64) (out fleetIndexes, err error) {
+func fetchLeaderIndexes(ctx context.Context, g *group.Group, after uint64) (out fleetIndexes, err error) {
 	ctx, cancel := context.WithTimeout(ctx, alignInterval)
 	defer cancel()
 	body, err := g.CallLeader(ctx, AlignCall, fmt.Append(nil, after))
@@ -94,8 +97,8 @@ func (p *Pipeline) HandleAlign(_ context.Context, _ string, body []byte) ([]byte
 	return json.Marshal(p.indexesAfter(after))
 }
 
-// AlignEdge raises the indexes of all fleets to the served one, until ctx is done. An edge replica cannot ask the
-// leader, but receives every entry that span.indexOf may choose for its fleets.
+// AlignEdge periodically raises every fleet's index to the served index, until ctx is done. An edge replica cannot ask
+// the leader, but it receives every entry that logSpan.indexOf may choose for its fleets.
 func (p *Pipeline) AlignEdge(ctx context.Context) error {
 	var aligned uint64
 	loop.Every(ctx, alignInterval, func() {
@@ -106,7 +109,7 @@ func (p *Pipeline) AlignEdge(ctx context.Context) error {
 		for fleet := range to.Fleets {
 			to.Fleets[fleet] = to.Served
 		}
-		aligned = p.raise(to)
+		aligned = p.raiseIndexes(to)
 	})
 	return nil
 }

@@ -9,49 +9,51 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A cluster that imports or exports a Service depends on the exports of that Service in all other clusters, and on
-// what those refer to. It borrows these few records from the clusters that are not loaded yet (load.go). From then on,
-// their changes are assembled like any other.
+// A cluster that imports or exports a Service depends on that Service's exports in all other clusters, and on the
+// records that the exports refer to. The pipeline preloads these few records from the clusters that are not loaded yet
+// (load.go). From then on, changes to a preloaded record are assembled like any other change.
 
-// borrowing is the state of that.
-type borrowing struct {
-	services map[service]bool // whose exports are borrowed
-	// borrowed has the index up to which each record was read, whether or not it exists. It may be ahead of the step.
-	borrowed map[store.Key]uint64
-	newest   uint64 // of those indexes
+// preloadState tracks the records that were preloaded from pending clusters.
+type preloadState struct {
+	services map[serviceName]bool // the Services whose exports are preloaded
+	// preloaded holds the index at which each record was read, whether or not the record exists. That index may be
+	// higher than the index of the current step.
+	preloaded       map[store.Key]uint64
+	maxPreloadIndex uint64 // the highest index in preloaded
 }
 
-// service identifies a Service in all member clusters.
-type service struct{ namespace, name string }
+// serviceName identifies a Service in all member clusters.
+type serviceName struct{ namespace, name string }
 
-// sharedBy returns the Service that a record imports or exports.
-func sharedBy(k store.Key) (_ service, ok bool) {
+// sharedService returns the Service that a record imports or exports.
+func sharedService(k store.Key) (_ serviceName, ok bool) {
 	if k.Kind == record.KindBackend {
 		kind, name := k.BackendObject()
-		return service{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported)
+		return serviceName{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported)
 	}
-	return service{k.Namespace, k.Name}, k.Kind == record.KindExport
+	return serviceName{k.Namespace, k.Name}, k.Kind == record.KindExport
 }
 
-// borrow returns the records of pending clusters that changed records need, and that are not borrowed yet.
-func (p *Pipeline) borrow(changed []store.Change) (out []assemble.Change, _ error) {
-	l := &p.loading
+// preloadDependencies returns the records of pending clusters that the changed records depend on. It skips records that
+// are already preloaded.
+func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.Change, _ error) {
+	l := &p.loadQueue
 	if len(l.pending) == 0 {
-		if p.served >= l.newest {
-			l.borrowing = borrowing{}
+		if p.servedIndex >= l.maxPreloadIndex {
+			l.preloadState = preloadState{}
 		}
 		return nil, nil
 	}
-	if l.borrowed == nil {
-		l.services, l.borrowed = map[service]bool{}, map[store.Key]uint64{}
+	if l.preloaded == nil {
+		l.services, l.preloaded = map[serviceName]bool{}, map[store.Key]uint64{}
 	}
 	var queue []store.Key
 	for _, c := range changed {
-		queue = l.appendNeeds(queue, c)
+		queue = l.appendDependencies(queue, c)
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
 		k := queue[0]
-		if _, has := l.borrowed[k]; has || l.pending[k.Cluster] == nil {
+		if _, has := l.preloaded[k]; has || l.pending[k.Cluster] == nil {
 			continue
 		}
 		applied := p.db.Applied()
@@ -59,29 +61,29 @@ func (p *Pipeline) borrow(changed []store.Change) (out []assemble.Change, _ erro
 		if err != nil {
 			return nil, fmt.Errorf("reading the route store: %w", err)
 		}
-		l.borrowed[k] = max(applied, c.Index)
-		l.newest = max(l.newest, l.borrowed[k])
+		l.preloaded[k] = max(applied, c.Index)
+		l.maxPreloadIndex = max(l.maxPreloadIndex, l.preloaded[k])
 		if c.Record == nil {
 			out = append(out, assemble.Change{Key: k})
 		} else {
-			out, queue = append(out, p.change(c)), l.appendNeeds(queue, c)
+			out, queue = append(out, p.convertChange(c)), l.appendDependencies(queue, c)
 		}
 	}
 	return out, nil
 }
 
-// appendNeeds appends the records that must be borrowed along with one that is assembled.
-func (l *loading) appendNeeds(to []store.Key, c store.Change) []store.Key {
+// appendDependencies appends the keys of the records that must be preloaded when c is assembled.
+func (l *loadQueue) appendDependencies(to []store.Key, c store.Change) []store.Key {
 	if c.Record == nil {
 		return to
 	}
-	if s, ok := sharedBy(c.Key); ok && !l.services[s] {
+	if s, ok := sharedService(c.Key); ok && !l.services[s] {
 		l.services[s] = true
 		for cluster := range l.pending {
 			to = append(to, store.Key{Cluster: cluster, Namespace: s.namespace, Kind: record.KindExport, Name: s.name})
 		}
 	}
-	if _, borrowed := l.borrowed[c.Key]; borrowed {
+	if _, borrowed := l.preloaded[c.Key]; borrowed {
 		for k := range c.Record.Refs() {
 			to = append(to, k)
 		}

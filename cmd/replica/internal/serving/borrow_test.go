@@ -19,7 +19,7 @@ import (
 
 // clusterset is a store with several member clusters, each of one shard whose owner is named after it.
 type clusterset struct {
-	*replicatest.Committed
+	*replicatest.Store
 	t     *testing.T
 	names []string
 }
@@ -92,12 +92,12 @@ func (c *clusterset) check(p *Pipeline) {
 	c.t.Helper()
 	var changes []assemble.Change
 	for _, r := range c.Records() {
-		changes = append(changes, new(Pipeline).change(store.Change{Key: r.Key, Record: r}))
+		changes = append(changes, new(Pipeline).convertChange(store.Change{Key: r.Key, Record: r}))
 	}
 	whole := assemble.New(p.config)
 	whole.Apply(changes)
 	for _, name := range c.names {
-		loaded := !p.loading.isPending(name)
+		loaded := !p.loadQueue.isPending(name)
 		if p.IsComplete(name) != loaded {
 			c.t.Fatalf("cluster %s is loaded: %t, and complete: %t", name, loaded, !loaded)
 		}
@@ -117,24 +117,24 @@ func TestLoadedClusterIsServedWhole(t *testing.T) {
 				change(name)
 			}
 			p := c.start(Config{})
-			for next, _ := p.loading.next(); next != nil; next, _ = p.loading.next() {
+			for next, _ := p.loadQueue.next(); next != nil; next, _ = p.loadQueue.next() {
 				var err error
 				switch name := c.names[r.IntN(len(c.names))]; r.IntN(12) {
 				case 0, 1, 2:
 					change(name)
 				case 3:
-					err = p.stepTo(t.Context(), min(p.served+1, c.DB.Applied()))
+					err = p.stepTo(t.Context(), min(p.servedIndex+1, c.DB.Applied()))
 				case 4, 5:
 					err = p.stepTo(t.Context(), c.DB.Applied())
 					c.check(p)
 				case 6:
-					p.loading.want(name, urgency(r.IntN(int(wantedByAll))))
+					p.loadQueue.prioritize(name, loadPriority(r.IntN(int(priorityGlobal))))
 				case 7:
 					if r.IntN(4) == 0 {
 						err = p.rebuild()
 					}
 				default:
-					err = p.load(t.Context(), next, 1+r.IntN(6))
+					err = p.loadStep(t.Context(), next, 1+r.IntN(6))
 				}
 				if err != nil {
 					t.Fatal(err)
@@ -155,9 +155,9 @@ func TestImporterLoadsNoOtherCluster(t *testing.T) {
 	c.put("b", web(false, false, 2))
 	c.put("c", web(true, false, 3))
 	p := c.start(Config{})
-	for p.loading.wantFleet("c/default/gw") != nil {
-		next, _ := p.loading.next()
-		if err := p.load(t.Context(), next, math.MaxInt); err != nil {
+	for p.loadQueue.prioritizeFleet("c/default/gw") != nil {
+		next, _ := p.loadQueue.next()
+		if err := p.loadStep(t.Context(), next, math.MaxInt); err != nil {
 			t.Fatal(err)
 		}
 	}

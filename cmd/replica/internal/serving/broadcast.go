@@ -16,28 +16,28 @@ import (
 // EndpointsCall is the name of the call between replicas that carries uncommitted endpoints.
 const EndpointsCall = "endpoints"
 
-// Broadcaster sends uncommitted endpoints to the other replicas. Each replica has at most one call in flight. Meanwhile
-// the newest update of each key waits.
+// Broadcaster sends uncommitted endpoints to the other replicas. At most one call to each replica is in flight. During
+// that call, the newest update of each key waits in a queue.
 type Broadcaster struct {
 	pipe  *Pipeline
 	group *group.Group
 
-	mu    sync.Mutex
-	boxes map[string]*outbox // by replica
-	wake  chan struct{}
+	mu       sync.Mutex
+	outboxes map[string]*outbox // by replica
+	wake     chan struct{}
 }
 
 type outbox struct {
-	busy    bool
-	waiting map[store.Key]shard.EndpointUpdate
+	inFlight bool
+	queued   map[store.Key]shard.EndpointUpdate
 }
 
-// NewBroadcaster returns a Broadcaster for the replica that has this pipeline and this member of the group.
+// NewBroadcaster returns a Broadcaster that serves endpoints through p, and sends them to the other members of g.
 func NewBroadcaster(p *Pipeline, g *group.Group) *Broadcaster {
-	return &Broadcaster{pipe: p, group: g, boxes: map[string]*outbox{}, wake: make(chan struct{}, 1)}
+	return &Broadcaster{pipe: p, group: g, outboxes: map[string]*outbox{}, wake: make(chan struct{}, 1)}
 }
 
-// Send serves endpoints of this replica's shards, here and on all other replicas.
+// Send serves the endpoints of this replica's shards locally, and queues them for all other replicas.
 func (s *Broadcaster) Send(all []shard.EndpointUpdate) {
 	s.pipe.TakeUncommitted(all)
 	var others []string
@@ -53,14 +53,14 @@ func (s *Broadcaster) Send(all []shard.EndpointUpdate) {
 func (s *Broadcaster) enqueue(replicas []string, all []shard.EndpointUpdate) {
 	s.mu.Lock()
 	for _, id := range replicas {
-		box := s.boxes[id]
+		box := s.outboxes[id]
 		if box == nil {
-			box = &outbox{waiting: map[store.Key]shard.EndpointUpdate{}}
-			s.boxes[id] = box
+			box = &outbox{queued: map[store.Key]shard.EndpointUpdate{}}
+			s.outboxes[id] = box
 		}
 		for _, a := range all {
-			if old, ok := box.waiting[a.Key]; !ok || a.Newer(old) {
-				box.waiting[a.Key] = a
+			if old, ok := box.queued[a.Key]; !ok || a.Newer(old) {
+				box.queued[a.Key] = a
 			}
 		}
 	}
@@ -68,13 +68,13 @@ func (s *Broadcaster) enqueue(replicas []string, all []shard.EndpointUpdate) {
 	loop.Notify(s.wake)
 }
 
-// Run delivers queued endpoints until ctx is done. It drops what cannot be delivered, because the owner sends that
-// again.
+// Run delivers queued endpoints until ctx is done. It drops updates that cannot be delivered, because the shard's owner
+// sends them again.
 func (s *Broadcaster) Run(ctx context.Context) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for {
-		for id, all := range s.ready() {
+		for id, all := range s.takeReady() {
 			calls.Go(func() { s.deliver(ctx, id, all) })
 		}
 		select {
@@ -85,20 +85,20 @@ func (s *Broadcaster) Run(ctx context.Context) error {
 	}
 }
 
-// ready dequeues the updates for replicas without a call in flight.
-func (s *Broadcaster) ready() map[string][]shard.EndpointUpdate {
+// takeReady dequeues the updates for replicas without a call in flight.
+func (s *Broadcaster) takeReady() map[string][]shard.EndpointUpdate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := map[string][]shard.EndpointUpdate{}
-	for id, box := range s.boxes {
-		if box.busy || len(box.waiting) == 0 {
+	for id, box := range s.outboxes {
+		if box.inFlight || len(box.queued) == 0 {
 			continue
 		}
-		for _, a := range box.waiting {
+		for _, a := range box.queued {
 			out[id] = append(out[id], a)
 		}
-		clear(box.waiting)
-		box.busy = true
+		clear(box.queued)
+		box.inFlight = true
 	}
 	return out
 }
@@ -115,7 +115,7 @@ func (s *Broadcaster) deliver(ctx context.Context, replica string, all []shard.E
 			replica, "err", err)
 	}
 	s.mu.Lock()
-	s.boxes[replica].busy = false
+	s.outboxes[replica].inFlight = false
 	s.mu.Unlock()
 	loop.Notify(s.wake)
 }

@@ -9,65 +9,66 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A group that was just bootstrapped knows nothing about its member clusters at first, and then only a part of their
+// A newly bootstrapped group at first knows nothing about its member clusters, and then only a part of their
 // configuration, although their Gateways may have been served for months. Until a cluster's configuration is complete
-// (store.Shard.Complete), an object that is missing in the store is unknown rather than absent. Therefore
-//   - running proxies keep their configuration, and new ones wait (xds/incomplete.go); endpoints and certificates are
-//     updated all the same;
-//   - no status is written: it would claim that Gateways have no routes and no address, and external-dns would
-//     act on it;
+// (store.Shard.Complete), an object that is missing from the store is unknown rather than absent. Therefore
+//   - running proxies keep their configuration, and new proxies wait (xds/incomplete.go); endpoints and certificates
+//     are still updated;
+//   - no status is written: it would claim that Gateways have no routes and no address, and external-dns would act on
+//     it;
 //   - no fleet is changed: a Gateway's Service would lose the ports of ListenerSets that are not compiled yet;
 //   - no finalizer is removed from a GatewayClass.
 //
-// This lasts for one sweep of the cluster. If the cluster's API server is down, it lasts until the server is back, for
-// this cluster only. `fleetgate status` shows it.
+// A cluster stays incomplete until all its objects have been compiled once. If its API server is down, it stays
+// incomplete until the server is back, and other clusters are unaffected. `fleetgate status` shows incomplete clusters.
 
-// completeness records which member clusters' configuration has been served completely since this replica started.
+// completeness records which member clusters have had their complete configuration served since this replica started.
 type completeness struct {
-	mu       sync.Mutex
-	clusters map[string]chan struct{} // closed = complete
-	withheld map[string]chan struct{} // by fleet whose Gateway is unusable; closed when it is usable again
-	// by fleet whose certificates could not be read (placeholder.go); closed when they were
-	uncertified map[string]chan struct{}
+	mu             sync.Mutex
+	clusters       map[string]chan struct{} // each channel is closed once its cluster is complete
+	withheldFleets map[string]chan struct{} // fleets whose Gateway is unusable; closed when it is usable again
+	// awaitingCerts holds the fleets whose certificates could not be read (placeholder.go). A fleet's channel is closed
+	// once the certificates have been read.
+	awaitingCerts map[string]chan struct{}
 }
 
-// withhold records whether a fleet's Gateway is unusable, in which case its proxies keep their configuration.
-func (c *completeness) withhold(fleet string, on bool) {
+// setWithheld records whether a fleet's Gateway is unusable, in which case its proxies keep their configuration.
+func (c *completeness) setWithheld(fleet string, on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := c.withheld[fleet]
+	was := c.withheldFleets[fleet]
 	switch {
 	case on && was == nil:
-		if c.withheld == nil {
-			c.withheld = map[string]chan struct{}{}
+		if c.withheldFleets == nil {
+			c.withheldFleets = map[string]chan struct{}{}
 		}
-		c.withheld[fleet] = make(chan struct{})
+		c.withheldFleets[fleet] = make(chan struct{})
 	case !on && was != nil:
 		close(was)
-		delete(c.withheld, fleet)
+		delete(c.withheldFleets, fleet)
 	}
 }
 
-// withholds reports whether a fleet's Gateway is unusable.
-func (c *completeness) withholds(fleet string) bool {
+// isWithheld reports whether a fleet's Gateway is unusable.
+func (c *completeness) isWithheld(fleet string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.withheld[fleet] != nil
+	return c.withheldFleets[fleet] != nil
 }
 
-// ofFleet returns the channel that is closed once a fleet's configuration is complete.
-func (c *completeness) ofFleet(cluster, fleet string) <-chan struct{} {
+// fleetDone returns the channel that is closed once a fleet's configuration is complete.
+func (c *completeness) fleetDone(cluster, fleet string) <-chan struct{} {
 	c.mu.Lock()
-	held := cmp.Or(c.withheld[fleet], c.uncertified[fleet])
+	held := cmp.Or(c.withheldFleets[fleet], c.awaitingCerts[fleet])
 	c.mu.Unlock()
 	if held != nil {
 		return held
 	}
-	return c.of(cluster)
+	return c.clusterDone(cluster)
 }
 
-// of returns the channel that is closed once a cluster's configuration is complete.
-func (c *completeness) of(cluster string) chan struct{} {
+// clusterDone returns the channel that is closed once a cluster's configuration is complete.
+func (c *completeness) clusterDone(cluster string) chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.clusters == nil {
@@ -83,7 +84,7 @@ func (c *completeness) of(cluster string) chan struct{} {
 
 // forget makes a removed cluster incomplete again, in case it is added again.
 func (c *completeness) forget(cluster string) {
-	if !c.has(cluster) {
+	if !c.isComplete(cluster) {
 		return
 	}
 	c.mu.Lock()
@@ -91,10 +92,10 @@ func (c *completeness) forget(cluster string) {
 	delete(c.clusters, cluster)
 }
 
-// has reports whether a cluster's configuration is complete.
-func (c *completeness) has(cluster string) bool {
+// isComplete reports whether a cluster's configuration is complete.
+func (c *completeness) isComplete(cluster string) bool {
 	select {
-	case <-c.of(cluster):
+	case <-c.clusterDone(cluster):
 		return true
 	default:
 		return false
@@ -102,10 +103,10 @@ func (c *completeness) has(cluster string) bool {
 }
 
 // IsComplete reports whether the configuration of a cluster is complete and served.
-func (p *Pipeline) IsComplete(cluster string) bool { return p.complete.has(cluster) }
+func (p *Pipeline) IsComplete(cluster string) bool { return p.completeness.isComplete(cluster) }
 
-// Unread returns the member clusters of a store whose configuration is not complete, sorted.
-func Unread(db *store.Store, isComplete func(cluster string) bool) (out []string) {
+// IncompleteClusters returns the sorted names of the store's member clusters whose configuration is not complete.
+func IncompleteClusters(db *store.Store, isComplete func(cluster string) bool) (out []string) {
 	_, shards := db.Table()
 	for _, s := range shards {
 		out = append(out, s.Cluster)
@@ -119,40 +120,43 @@ func Unread(db *store.Store, isComplete func(cluster string) bool) (out []string
 	return slices.DeleteFunc(slices.Compact(out), isComplete)
 }
 
-// Completed returns the channel that is closed once IsComplete holds.
-func (p *Pipeline) Completed(cluster string) <-chan struct{} { return p.complete.of(cluster) }
+// Completed returns a channel that is closed once IsComplete returns true for the cluster.
+func (p *Pipeline) Completed(cluster string) <-chan struct{} {
+	return p.completeness.clusterDone(cluster)
+}
 
-// completeFleet returns the channel that is closed once a fleet's configuration is complete. Routes of any namespace
+// fleetCompleted returns the channel that is closed once a fleet's configuration is complete. Routes of any namespace
 // may attach to a Gateway, so its whole cluster must be complete.
-func (p *Pipeline) completeFleet(fleet string) <-chan struct{} {
+func (p *Pipeline) fleetCompleted(fleet string) <-chan struct{} {
 	cluster, _, _ := record.SplitName(fleet)
-	return p.complete.ofFleet(cluster, fleet)
+	return p.completeness.fleetDone(cluster, fleet)
 }
 
 // IsFleetComplete reports whether the configuration of a fleet is complete and served.
 func (p *Pipeline) IsFleetComplete(fleet string) bool {
 	select {
-	case <-p.completeFleet(fleet):
+	case <-p.fleetCompleted(fleet):
 		return true
 	default:
 		return false
 	}
 }
 
-// finish records that the configuration of clusters is complete, and served once they are loaded. The caller holds mu.
-func (p *Pipeline) finish(clusters ...string) {
+// markComplete records that the clusters' configuration is complete. For a cluster that is still loading, that takes
+// effect once the cluster is loaded. The caller holds mu.
+func (p *Pipeline) markComplete(clusters ...string) {
 	for _, cluster := range clusters {
-		if p.loading.isPending(cluster) {
-			p.loading.complete[cluster] = true
+		if p.loadQueue.isPending(cluster) {
+			p.loadQueue.complete[cluster] = true
 			continue
 		}
-		delete(p.loading.complete, cluster)
-		if p.complete.has(cluster) {
+		delete(p.loadQueue.complete, cluster)
+		if p.completeness.isComplete(cluster) {
 			continue
 		}
-		close(p.complete.of(cluster))
-		if p.touch != nil {
-			p.touch(p.state.ObjectsIn(cluster))
+		close(p.completeness.clusterDone(cluster))
+		if p.touchStatus != nil {
+			p.touchStatus(p.state.ObjectsIn(cluster))
 		}
 	}
 }

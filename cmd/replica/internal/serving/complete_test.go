@@ -15,12 +15,12 @@ import (
 
 // bootstrapped returns the pipeline of a group that was just bootstrapped. Its store is empty, while proxies of an
 // earlier group may be running.
-func bootstrapped(t *testing.T) (*replicatest.Committed, *Pipeline) {
+func bootstrapped(t *testing.T) (*replicatest.Store, *Pipeline) {
 	t.Helper()
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
 	p.server = xds.New(xds.Config{Gate: true, WaitCaughtUp: func(context.Context, string) error { return nil },
-		Complete: p.completeFleet, Identify: replicatest.Identify})
+		Complete: p.fleetCompleted, Identify: replicatest.Identify})
 	return c, p
 }
 
@@ -28,12 +28,12 @@ func bootstrapped(t *testing.T) (*replicatest.Committed, *Pipeline) {
 // listener before them, or it would answer 404 to everything.
 func TestProxiesGetNothingOfAHalfReadCluster(t *testing.T) {
 	c, p := bootstrapped(t)
-	next := replicatest.Listens(t, p.server)
+	next := replicatest.WatchListeners(t, p.server)
 	c.Put(replicatest.GatewayWith("8080"))
 	take(t, p)
 	c.Put(replicatest.GatewayWith("8080", "9090"))
 	take(t, p)
-	c.Swept()
+	c.FinishSweep()
 	take(t, p)
 	if got, want := next(), []string{"dev/default/gw/8080", "dev/default/gw/9090"}; !slices.Equal(got, want) {
 		t.Errorf("first response: %v, want %v", got, want)
@@ -45,7 +45,7 @@ func TestProxiesGetNothingOfAHalfReadCluster(t *testing.T) {
 func TestProxiesKeepAGatewayThatCannotBeRead(t *testing.T) {
 	c, _ := bootstrapped(t)
 	c.Put(replicatest.GatewayWith("8080"))
-	c.Swept()
+	c.FinishSweep()
 	gateway := gatewayKey(replicatest.Cluster, "default", "gw")
 	for range 2 { // a single bad write would leave the previous version to serve
 		c.Propose(store.Op{Key: gateway, Content: &store.Content{Hash: fmt.Sprint(c.Seq),
@@ -56,24 +56,24 @@ func TestProxiesKeepAGatewayThatCannotBeRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	select {
-	case <-p.completeFleet("dev/default/gw"):
+	case <-p.fleetCompleted("dev/default/gw"):
 		t.Error("the fleet counts as complete, so its proxies would lose their listeners")
 	default:
 	}
 	c.Put(replicatest.GatewayWith("8080"))
 	take(t, p)
-	<-p.completeFleet("dev/default/gw")
+	<-p.fleetCompleted("dev/default/gw")
 }
 
 // A replica that starts with a complete store serves from it at once, without a leader.
 func TestRestartOnACompleteStoreWaitsForNobody(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	c.Put(replicatest.GatewayWith("8080"))
-	c.Swept()
-	if p := newPipeline(t, c); !p.complete.has(replicatest.Cluster) {
+	c.FinishSweep()
+	if p := newPipeline(t, c); !p.completeness.isComplete(replicatest.Cluster) {
 		t.Error("the replica waits for a sweep that is already complete")
 	}
-	if p := newPipeline(t, replicatest.NewCommitted(t)); p.complete.has(replicatest.Cluster) {
+	if p := newPipeline(t, replicatest.NewCommitted(t)); p.completeness.isComplete(replicatest.Cluster) {
 		t.Error("an empty store counts as complete")
 	}
 }
@@ -83,7 +83,7 @@ func TestSnapshotCompletesACluster(t *testing.T) {
 	behind, ahead := replicatest.NewCommitted(t), replicatest.NewCommitted(t)
 	p := newPipeline(t, behind)
 	ahead.Put(replicatest.GatewayWith("8080"))
-	ahead.Swept()
+	ahead.FinishSweep()
 	var snapshot strings.Builder
 	if _, err := ahead.DB.WriteSnapshot(&snapshot); err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func TestSnapshotCompletesACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	take(t, p)
-	if !p.complete.has(replicatest.Cluster) {
+	if !p.completeness.isComplete(replicatest.Cluster) {
 		t.Error("proxies still wait after the snapshot was applied")
 	}
 }
@@ -106,9 +106,9 @@ func TestCompleteComesBeforeServed(t *testing.T) {
 		c, p := bootstrapped(t)
 		c.Put(replicatest.GatewayWith("8080"))
 		take(t, p)
-		c.Swept()
+		c.FinishSweep()
 		served := c.DB.Applied()
-		p.touch = func([]record.Key) { served = p.ServedIndex() } // The last call follows the completion.
+		p.touchStatus = func([]record.Key) { served = p.ServedIndex() } // The last call follows the completion.
 		step(p)
 		if !p.IsComplete(replicatest.Cluster) || served >= c.DB.Applied() {
 			t.Errorf("%s: index %d was served before the cluster was complete", name, served)

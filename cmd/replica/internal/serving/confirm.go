@@ -18,43 +18,49 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The log does not tell whether endpoints are current, because newer ones may have been sent ahead of it. Only the
-// owner of a shard knows. So a replica asks the owners before it replaces endpoints that may be newer than its log:
-// those that a reconnecting proxy reports (xds/hold.go), and those that it was sent itself before a shard changed hands
-// or a snapshot arrived. Each owner answers with the index that it has reached, and with what it has sent ahead of it.
-// This needs no quorum. An owner may have lost its cluster without knowing it yet, while a former owner that is cut off
-// from the group sends newer endpoints. So an answer counts only for what was sent before the owner last heard its
-// cluster.
+// The log does not show whether endpoints are current, because newer endpoints may have been sent ahead of the log.
+// Only the owner of a shard knows. A replica therefore asks the owners before it replaces endpoints that may be newer
+// than its log. That applies to endpoints that a reconnecting proxy reports (xds/hold.go), and to uncommitted endpoints
+// that the replica received before a shard changed its owner or a snapshot arrived.
 //
-// The same answers show that every shard was compiled anew since this replica started. Until then, the log of a
+// Each owner answers with the index that it has reached, and with the updates that it has sent ahead of that index.
+// This needs no quorum. An owner may have lost contact with its cluster without knowing it yet, while a former owner
+// that is cut off from the group sends newer endpoints. An answer therefore overrides only the updates that were sent
+// before the owner last had contact with its cluster.
+//
+// The same answers show that every shard has been compiled again since this replica started. Until then, the log of a
 // recovered group may lack changes that proxies already have.
 
 const (
-	// ownerPatience limits the wait for owners that cannot answer, because their cluster is unreachable. After that, the
-	// log is the best that anyone knows. Without a leader, only what owners have sent ahead of the log is served.
-	ownerPatience = 30 * time.Second
-	ownerRetry    = 250 * time.Millisecond
+	// maxOwnerWait limits the wait for owners that cannot answer because their cluster is unreachable. After that time,
+	// the log is the best available information. Without a leader, only the endpoints that owners have sent ahead of
+	// the log are served.
+	maxOwnerWait    = 30 * time.Second
+	ownerRetryDelay = 250 * time.Millisecond
 )
 
-// confirming is the state of the questions to owners.
-type confirming struct {
-	call     func(ctx context.Context, replica string, body []byte) ([]byte, error) // nil = there are no owners to ask
-	caughtUp func(ctx context.Context, fleet string) error
-	heard    func(ctx context.Context, cluster string) time.Time // see Config.Heard
-	own      atomic.Pointer[OwnEndpoints]                        // set in an edge replica
-	doubted  chan struct{}                                       // holds a token if uncommitted endpoints may be outdated
-	compiled sync.Map                                            // member clusters whose shards were all confirmed once
-	owners   sync.Map                                            // *owner by replica
+// confirmState holds the state for asking shard owners to confirm endpoints.
+type confirmState struct {
+	// callOwner is Config.AskOwner. It is nil if there are no owners to ask.
+	callOwner     func(ctx context.Context, replica string, body []byte) ([]byte, error)
+	waitCaughtUp  func(ctx context.Context, fleet string) error
+	lastContact   func(ctx context.Context, cluster string) time.Time // see Config.Heard
+	edgeEndpoints atomic.Pointer[EdgeEndpoints]                       // set in an edge replica
+	// recheck is signaled if uncommitted endpoints may be outdated.
+	recheck chan struct{}
+	// compiledClusters holds the member clusters whose shards have all been confirmed at least once.
+	compiledClusters sync.Map
+	owners           sync.Map // *ownerClient by replica ID
 }
 
-// untilConfirmed asks the owners of the shards that open returns, until it is done. open gets the shards that their
-// owners have compiled, and the shards whose endpoints are current as of the call. If the owners cannot
-// answer, untilConfirmed waits for the log instead. It returns false in that case, and if ctx ends.
-func (p *Pipeline) untilConfirmed(ctx context.Context,
+// awaitConfirmation repeatedly asks the owners of the shards that open returns, until open reports done. open receives
+// the shards that their owners have compiled, and the shards whose endpoints are current as of this call. If the owners
+// cannot answer, awaitConfirmation waits for the log instead and returns false. It also returns false if ctx ends.
+func (p *Pipeline) awaitConfirmation(ctx context.Context,
 	open func(compiled, current shardSet) (shards []store.Shard, done bool)) bool {
 	begin := time.Now()
-	// At a lower level, owners may be of a release that does not know the call.
-	givesUp := func() bool { return time.Since(begin) >= ownerPatience || p.db.Level() < format.Confirming }
+	// Below format.Confirming, an owner may run a release that does not know the call.
+	givesUp := func() bool { return time.Since(begin) >= maxOwnerWait || p.db.Level() < format.Confirming }
 	compiled, current := shardSet{}, shardSet{}
 	for {
 		shards, done := open(compiled, current)
@@ -72,27 +78,28 @@ func (p *Pipeline) untilConfirmed(ctx context.Context,
 		if _, done := open(compiled, current); done {
 			return true
 		}
-		// An empty store learns its level from the log.
-		if givesUp() && p.confirming.caughtUp(ctx, "") == nil && givesUp() || !loop.Pause(ctx, ownerRetry) {
+		// givesUp is checked again after catching up, because an empty store learns its format level from the log.
+		if givesUp() && p.confirmState.waitCaughtUp(ctx, "") == nil && givesUp() || !loop.Pause(ctx, ownerRetryDelay) {
 			return false
 		}
 	}
 }
 
-// confirm implements xds.Config.Confirm. It waits only for the fleet's own cluster, and those that it imports from.
-func (p *Pipeline) confirm(ctx context.Context, fleet string, progress func(xds.Confirmed)) {
-	if p.confirming.call == nil {
+// confirmFleet implements xds.Config.Confirm. It waits only for the fleet's own cluster, and for the clusters that the
+// fleet imports Services from.
+func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func(xds.Confirmed)) {
+	if p.confirmState.callOwner == nil {
 		p.awaitOwnEndpoints(ctx, progress)
 		return
 	}
 	begin := time.Now()
 	cluster, _, _ := record.SplitName(fleet)
-	p.untilConfirmed(ctx, func(compiled, current shardSet) (open []store.Shard, done bool) {
-		uncompiled := p.noteCompiled(compiled, cluster)
+	p.awaitConfirmation(ctx, func(compiled, current shardSet) (open []store.Shard, done bool) {
+		uncompiled := p.updateCompiled(compiled, cluster)
 		covering := maps.Clone(current)
-		progress(xds.Confirmed{Others: p.isCompiled(cluster), Overdue: time.Since(begin) >= ownerPatience,
-			Endpoints: func(parts resource.Parts) bool { return cover(covering, parts) }})
-		open, done = p.unconfirmed(current, cluster)
+		progress(xds.Confirmed{Others: p.isCompiled(cluster), Overdue: time.Since(begin) >= maxOwnerWait,
+			Endpoints: func(parts resource.Parts) bool { return coversEndpoints(covering, parts) }})
+		open, done = p.unconfirmedShards(current, cluster)
 		if len(open) == 0 && !done {
 			return nil, false // This replica does not know the cluster yet.
 		}
@@ -100,7 +107,7 @@ func (p *Pipeline) confirm(ctx context.Context, fleet string, progress func(xds.
 			open = append(open, uncompiled...)
 		}
 		for _, exporter := range p.Assembled().Exporters(fleet) {
-			more, _ := p.unconfirmed(current, exporter)
+			more, _ := p.unconfirmedShards(current, exporter)
 			open = append(open, more...)
 		}
 		return open, len(open) == 0
@@ -108,29 +115,30 @@ func (p *Pipeline) confirm(ctx context.Context, fleet string, progress func(xds.
 }
 
 func (p *Pipeline) isCompiled(cluster string) bool {
-	_, ok := p.confirming.compiled.Load(cluster)
+	_, ok := p.confirmState.compiledClusters.Load(cluster)
 	return ok
 }
 
-// unconfirmed returns the shards of a cluster that are not among the confirmed ones. done means that the cluster has
-// shards, and all are confirmed.
-func (p *Pipeline) unconfirmed(confirmed shardSet, cluster string) (open []store.Shard, done bool) {
+// unconfirmedShards returns the shards of a cluster that are not in confirmed. done means that the cluster has shards,
+// and that all of them are confirmed.
+func (p *Pipeline) unconfirmedShards(confirmed shardSet, cluster string) (open []store.Shard, done bool) {
 	all := p.db.Shards(cluster)
 	open = slices.DeleteFunc(all, confirmed.has)
 	return open, len(all) > 0 && len(open) == 0
 }
 
-// noteCompiled records that a member cluster is compiled if all its shards are confirmed, and returns the others.
-func (p *Pipeline) noteCompiled(confirmed shardSet, cluster string) []store.Shard {
-	open, done := p.unconfirmed(confirmed, cluster)
+// updateCompiled marks a member cluster as compiled if all its shards are confirmed. It returns the unconfirmed shards.
+func (p *Pipeline) updateCompiled(confirmed shardSet, cluster string) []store.Shard {
+	open, done := p.unconfirmedShards(confirmed, cluster)
 	if done {
-		p.confirming.compiled.Store(cluster, true)
+		p.confirmState.compiledClusters.Store(cluster, true)
 	}
 	return open
 }
 
-// cover reports whether the shards contain all endpoints records among the parts, and there is at least one.
-func cover(shards shardSet, parts resource.Parts) (covered bool) {
+// coversEndpoints reports whether parts includes at least one endpoints record, and the shards cover all of its
+// endpoints records.
+func coversEndpoints(shards shardSet, parts resource.Parts) (covered bool) {
 	for part := range parts.All() {
 		k, err := assemble.ParsePart(part)
 		if err != nil || k.Kind != record.KindEndpoints {
@@ -144,44 +152,47 @@ func cover(shards shardSet, parts resource.Parts) (covered bool) {
 	return covered
 }
 
-// awaitOwnEndpoints waits until an edge replica has read its cluster and still hears it, or, if it cannot, until it has
-// the group's state.
+// awaitOwnEndpoints waits until an edge replica has read its cluster and still has contact with it. If that takes
+// longer than maxOwnerWait, it waits until the replica has caught up with the group instead.
 func (p *Pipeline) awaitOwnEndpoints(ctx context.Context, progress func(xds.Confirmed)) {
 	for begin := time.Now(); ; {
-		overdue := time.Since(begin) >= ownerPatience
+		overdue := time.Since(begin) >= maxOwnerWait
 		progress(xds.Confirmed{Others: true, Overdue: overdue})
-		if own := p.confirming.own.Load(); own != nil && own.isCurrent() && p.hasNewest(ctx, own, begin) {
+		own := p.confirmState.edgeEndpoints.Load()
+		if own != nil && own.isCurrent() && p.hasEndpointsAsOf(ctx, own, begin) {
 			return
 		}
-		if overdue && p.confirming.caughtUp(ctx, "") == nil || !loop.Pause(ctx, ownerRetry) {
+		if overdue && p.confirmState.waitCaughtUp(ctx, "") == nil || !loop.Pause(ctx, ownerRetryDelay) {
 			return
 		}
 	}
 }
 
-// hasNewest reports whether an edge replica serves the endpoints that its cluster had at a time, or newer ones.
-func (p *Pipeline) hasNewest(ctx context.Context, own *OwnEndpoints, at time.Time) bool {
+// hasEndpointsAsOf reports whether an edge replica serves endpoints that are at least as new as its cluster's endpoints
+// at the given time.
+func (p *Pipeline) hasEndpointsAsOf(ctx context.Context, own *EdgeEndpoints, at time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
-	if own.isDeaf() { // It serves the endpoints of the group then.
-		return p.confirming.caughtUp(ctx, "") == nil
+	if own.isDisconnected() { // A disconnected edge replica serves the group's endpoints.
+		return p.confirmState.waitCaughtUp(ctx, "") == nil
 	}
-	if own.Heard != nil && own.Heard(ctx).Before(at) {
+	if own.LastContact != nil && own.LastContact(ctx).Before(at) {
 		return false
 	}
-	_ = p.confirming.caughtUp(ctx, "") // for imported endpoints; without the group, the copy is all there is
+	// Catch up for the sake of imported endpoints. If the group is unreachable, the local copy is the best available.
+	_ = p.confirmState.waitCaughtUp(ctx, "")
 	return true
 }
 
-// confirmClusters has each member cluster confirmed once, so that a proxy that reconnects later does not wait for its
-// routes until an owner that has just died is replaced.
+// confirmClusters confirms each member cluster once, in advance. Otherwise, a proxy that reconnects just after an owner
+// has died would wait for its routes until that owner is replaced.
 func (p *Pipeline) confirmClusters(ctx context.Context) {
 	uncompiled := func() []string { return slices.DeleteFunc(CompleteClusters(p.db), p.isCompiled) }
 	for {
 		if clusters := uncompiled(); len(clusters) > 0 {
-			p.untilConfirmed(ctx, func(compiled, _ shardSet) (open []store.Shard, done bool) {
+			p.awaitConfirmation(ctx, func(compiled, _ shardSet) (open []store.Shard, done bool) {
 				for _, cluster := range uncompiled() {
-					open = append(open, p.noteCompiled(compiled, cluster)...)
+					open = append(open, p.updateCompiled(compiled, cluster)...)
 				}
 				return open, len(open) == 0
 			})
@@ -189,7 +200,7 @@ func (p *Pipeline) confirmClusters(ctx context.Context) {
 				return
 			}
 			for _, cluster := range clusters {
-				p.confirming.compiled.Store(cluster, true)
+				p.confirmState.compiledClusters.Store(cluster, true)
 			}
 		}
 		if !loop.Pause(ctx, group.Tick(time.Second)) {
@@ -198,18 +209,19 @@ func (p *Pipeline) confirmClusters(ctx context.Context) {
 	}
 }
 
-// resolveDoubts drops uncommitted endpoints that the log will not replace, once their owners confirm the log.
-func (p *Pipeline) resolveDoubts(ctx context.Context) {
+// recheckUncommitted drops the uncommitted endpoints that no log entry will replace, once the shards' owners confirm
+// that the log is current. It runs until ctx is done.
+func (p *Pipeline) recheckUncommitted(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-p.confirming.doubted:
+		case <-p.confirmState.recheck:
 		}
-		doubted := p.uncommittedNow()
-		if !p.untilConfirmed(ctx, func(_, current shardSet) (open []store.Shard, done bool) {
-			now := p.uncommittedNow()
-			maps.DeleteFunc(doubted, func(k store.Key, a ahead) bool {
+		doubted := p.copyUncommitted()
+		if !p.awaitConfirmation(ctx, func(_, current shardSet) (open []store.Shard, done bool) {
+			now := p.copyUncommitted()
+			maps.DeleteFunc(doubted, func(k store.Key, a uncommittedUpdate) bool {
 				s, known := p.shardOf(k)
 				if !sameUpdate(now[k], a) || known && current.has(s) {
 					return true
@@ -219,7 +231,7 @@ func (p *Pipeline) resolveDoubts(ctx context.Context) {
 			})
 			return open, len(doubted) == 0
 		}) && ctx.Err() == nil {
-			p.revert(doubted)
+			p.revertToCommitted(doubted)
 		}
 	}
 }

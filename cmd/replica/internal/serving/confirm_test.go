@@ -41,7 +41,7 @@ func TestAFollowingOwnerConfirmsOnlyEndpoints(t *testing.T) {
 		t.Errorf("confirmed: %v, want only the endpoints of %v", got, all)
 	}
 	rounds, others := 0, false
-	p.confirm(t.Context(), "plain/default/gw", func(c xds.Confirmed) {
+	p.confirmFleet(t.Context(), "plain/default/gw", func(c xds.Confirmed) {
 		others = c.Others
 		if others && !read.Load() {
 			t.Error("routes are confirmed before the Secret is read")
@@ -65,14 +65,14 @@ func TestConfirmationBecomesOverdue(t *testing.T) {
 		for name, config := range map[string]Config{"edge": {XDS: noLeader}, "member": {XDS: noLeader, AskOwner: noOwner}} {
 			p := c.start(config)
 			p.Load()
-			ctx, cancel := context.WithTimeout(t.Context(), 2*ownerPatience)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*maxOwnerWait)
 			begin, overdue := time.Now(), time.Duration(0)
-			p.confirm(ctx, "plain/default/gw", func(c xds.Confirmed) {
+			p.confirmFleet(ctx, "plain/default/gw", func(c xds.Confirmed) {
 				if c.Overdue && overdue == 0 {
 					overdue = time.Since(begin)
 				}
 			})
-			if overdue < ownerPatience || overdue > ownerPatience+time.Second || ctx.Err() == nil {
+			if overdue < maxOwnerWait || overdue > maxOwnerWait+time.Second || ctx.Err() == nil {
 				t.Errorf("%s: overdue after %v, and ended after %v", name, overdue, time.Since(begin))
 			}
 			cancel()
@@ -107,7 +107,7 @@ func TestFleetWaitsOnlyForItsClusters(t *testing.T) {
 		"importer": {"asked exporter", "asked importer", "probed exporter", "probed importer"}} {
 		clear(touched)
 		var last xds.Confirmed
-		p.confirm(t.Context(), cluster+"/default/gw", func(c xds.Confirmed) { last = c })
+		p.confirmFleet(t.Context(), cluster+"/default/gw", func(c xds.Confirmed) { last = c })
 		if got := slices.Sorted(maps.Keys(touched)); !slices.Equal(got, want) || !last.Others {
 			t.Errorf("cluster %s: %v, want %v; confirmed: %t", cluster, got, want, last.Others)
 		}
@@ -115,7 +115,7 @@ func TestFleetWaitsOnlyForItsClusters(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	rounds := 0
-	p.confirm(ctx, "down/default/gw", func(c xds.Confirmed) {
+	p.confirmFleet(ctx, "down/default/gw", func(c xds.Confirmed) {
 		rounds++
 		if c.Others {
 			t.Error("a cluster is confirmed without its owner")

@@ -5,8 +5,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
-// newState returns a State with the drains of the store, and no records. These drains may be newer than records that
-// were read before, so it also returns the index of the newest one.
+// newState returns a State that has the store's cluster drains and no records. The drains may be newer than records
+// that were read earlier, so newState also returns the index of the newest drain.
 func (p *Pipeline) newState() (state *assemble.State, drained uint64) {
 	drains := p.db.Drains()
 	for _, d := range drains {
@@ -17,9 +17,10 @@ func (p *Pipeline) newState() (state *assemble.State, drained uint64) {
 	return state, drained
 }
 
-// serveDrains serves the drains of an event, unless the state began with newer ones. The caller holds mu.
+// serveDrains serves the cluster drains of an event, unless the state was created with newer drains. The caller holds
+// mu.
 func (p *Pipeline) serveDrains(e store.Event) {
-	if e.DrainsMoved && e.Index >= p.drained {
-		p.publish(span{first: e.Index, last: e.Index}, p.state.SetDrains(e.Drains))
+	if e.DrainsMoved && e.Index >= p.drainIndex {
+		p.publish(logSpan{first: e.Index, last: e.Index}, p.state.SetDrains(e.Drains))
 	}
 }

@@ -81,15 +81,15 @@ func TestEdgeReplicaOverflowsOnlyAtItsLevel(t *testing.T) {
 	p := newPipeline(t, c)
 	c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
 	take(t, p)
-	o := NewOwnEndpoints(replicatest.Cluster, p)
-	if err := o.readAll(); err != nil {
+	o := NewEdgeEndpoints(replicatest.Cluster, p)
+	if err := o.compareAll(); err != nil {
 		t.Fatal(err)
 	}
 	const down = "{addresses: [10.1.0.1, 10.1.0.2, 10.1.0.3], conditions: {ready: false}}"
 	o.Observe(backendAt(t, "10.0.0.2]}, "+down+", {addresses: [10.0.0.3"), true)
 	for _, want := range []int{0, 3} {
 		got := record.Endpoints{NotReady: -1}
-		for _, a := range p.uncommittedNow() {
+		for _, a := range p.copyUncommitted() {
 			got = record.Endpoints{}
 			if err := record.Unmarshal(a.Payload, &got); err != nil {
 				t.Fatal(err)
@@ -99,6 +99,6 @@ func TestEdgeReplicaOverflowsOnlyAtItsLevel(t *testing.T) {
 			t.Errorf("at level %d, %d pods count as not ready, want %d", c.DB.Level(), got.NotReady, want)
 		}
 		c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Overflowing}})
-		o.followLevel()
+		o.updateLevel()
 	}
 }

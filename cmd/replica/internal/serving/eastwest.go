@@ -21,19 +21,20 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A certificate for traffic between clusters is valid for trafficLife, and replaced every trafficPeriod. The difference
-// is how long traffic continues if all replicas are down.
-const trafficLife, trafficPeriod = 90 * 24 * time.Hour, 30 * 24 * time.Hour
+// A certificate for traffic between clusters is valid for trafficCertLifetime, and is replaced every trafficCertPeriod.
+// The difference is how long traffic continues if all replicas are down.
+const trafficCertLifetime, trafficCertPeriod = 90 * 24 * time.Hour, 30 * 24 * time.Hour
 
-// Issuer issues the certificates that package assemble leaves to each replica (resource.Issue).
+// Issuer issues the certificates for traffic between clusters. Package assemble only marks the resources that need a
+// certificate (resource.Issue), and each replica issues its own.
 type Issuer struct {
-	authority atomic.Pointer[pki.Traffic] // nil = an edge replica that has not received it from the group yet
+	authority atomic.Pointer[pki.Traffic] // nil until an edge replica has received the CA from the group
 	now       func() time.Time
-	file      string    // where an edge replica stores the authority
-	key       *seal.Key // seals that file
+	file      string    // where an edge replica stores the CA
+	key       *seal.Key // encrypts file
 }
 
-// NewIssuer returns the issuer of a replica of the group, which derives its authority from the seal key.
+// NewIssuer returns the Issuer for a member of the group, which derives its CA from the seal key.
 func NewIssuer(ring *seal.Key) (*Issuer, error) {
 	i := &Issuer{now: time.Now}
 	authority, err := TrafficAuthority(ring)
@@ -41,16 +42,17 @@ func NewIssuer(ring *seal.Key) (*Issuer, error) {
 	return i, err
 }
 
-// OpenEdgeIssuer returns the issuer of an edge replica, which keeps its authority in its data directory.
+// OpenEdgeIssuer returns the Issuer for an edge replica, which stores its CA in its data directory.
 func OpenEdgeIssuer(dataDir string, key *seal.Key) (*Issuer, error) {
 	i := &Issuer{now: time.Now, file: filepath.Join(dataDir, "traffic.sealed"), key: key}
-	return i, i.read()
+	return i, i.loadAuthority()
 }
 
-// Authority returns the authority in use, nil = there is none yet.
+// Authority returns the CA in use, or nil if there is none yet.
 func (i *Issuer) Authority() *pki.Traffic { return i.authority.Load() }
 
-// TrafficAuthority derives the authority from the key that seals. Proxies also trust those of the ring's other keys.
+// TrafficAuthority derives the CA for traffic between clusters from the active seal key. Proxies also trust the CAs
+// that are derived from the ring's other keys.
 func TrafficAuthority(ring *seal.Key) (authority *pki.Traffic, err error) {
 	for _, key := range ring.Split() {
 		next, err := pki.NewTraffic(key.Derived())
@@ -65,13 +67,13 @@ func TrafficAuthority(ring *seal.Key) (authority *pki.Traffic, err error) {
 	return authority, nil
 }
 
-// period returns the number of the current period.
-func (i *Issuer) period() int64 { return i.now().Unix() / int64(trafficPeriod/time.Second) }
+// period returns the number of the current trafficCertPeriod, counted from the Unix epoch.
+func (i *Issuer) period() int64 { return i.now().Unix() / int64(trafficCertPeriod/time.Second) }
 
 var errNoAuthority = errors.New("this edge replica has not received its CA from the group yet")
 
-// issue completes a resource, whose name begins with that of its fleet. The version is the same on all replicas:
-// certificates of one authority and period differ, but are equally good.
+// issue fills in the certificate of a secret resource, whose name begins with its fleet's name. The resource's version
+// is the same on all replicas: certificates from the same CA and period differ, but are interchangeable.
 func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 	authority := i.authority.Load()
 	if authority == nil {
@@ -80,7 +82,7 @@ func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 	secret := envoy.TrustSecret(r.Name, authority.Root(), false)
 	r.Version = authority.ID()
 	if r.Issue == resource.Identity {
-		chain, key, err := authority.Issue(record.FleetID(path.Dir(r.Name)), i.now().Add(trafficLife))
+		chain, key, err := authority.Issue(record.FleetID(path.Dir(r.Name)), i.now().Add(trafficCertLifetime))
 		if err != nil {
 			return r, err
 		}
@@ -91,11 +93,12 @@ func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 	return r, err
 }
 
-// trafficContext is the additional data with which an edge replica seals its authority for traffic between clusters.
+// trafficContext is the additional authenticated data with which an edge replica encrypts its stored CA.
 var trafficContext = []byte("traffic")
 
-// read reads the authority that TakeAuthority stored. Without a usable one, the group sends another.
-func (i *Issuer) read() error {
+// loadAuthority reads the CA that StoreAuthority stored. A missing or unusable CA is not an error, because the group
+// sends the CA again.
+func (i *Issuer) loadAuthority() error {
 	sealed, err := os.ReadFile(i.file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -105,7 +108,7 @@ func (i *Issuer) read() error {
 	}
 	plain, err := i.key.Open(sealed, trafficContext)
 	if err != nil {
-		return nil // sealed with a key that is lost
+		return nil // The file was encrypted with a key that is lost.
 	}
 	authority, err := pki.OpenTraffic(plain)
 	if err == nil {
@@ -114,8 +117,8 @@ func (i *Issuer) read() error {
 	return nil
 }
 
-// TakeAuthority stores the authority that the group sends to this edge replica, and uses it.
-func (p *Pipeline) TakeAuthority(plain []byte) error {
+// StoreAuthority stores the CA that the group has sent to this edge replica, and reissues the certificates with it.
+func (p *Pipeline) StoreAuthority(plain []byte) error {
 	authority, err := pki.OpenTraffic(plain)
 	if err != nil {
 		return fmt.Errorf("the group's authority for traffic between clusters: %w", err)
@@ -132,7 +135,8 @@ func (p *Pipeline) TakeAuthority(plain []byte) error {
 	return nil
 }
 
-// UseAuthority replaces the authority after a change of the seal key, and the certificates if it is another one.
+// UseAuthority replaces the CA after the seal key has changed. If the new CA differs from the old CA, it reissues the
+// certificates.
 func (p *Pipeline) UseAuthority(authority *pki.Traffic) {
 	if p.issuer.authority.Swap(authority).ID() != authority.ID() {
 		p.reissue()
@@ -151,17 +155,18 @@ func (p *Pipeline) RenewTraffic(ctx context.Context) error {
 	return nil
 }
 
-// reissue issues all certificates again. Changes wait for one fleet at most.
+// reissue issues all certificates again. It locks one fleet at a time, so a configuration change waits for at most one
+// fleet.
 func (p *Pipeline) reissue() {
 	for _, fleet := range p.FleetNames() {
-		p.reissueFor(fleet)
+		p.reissueFleet(fleet)
 	}
 }
 
-func (p *Pipeline) reissueFor(fleet string) {
+func (p *Pipeline) reissueFleet(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u := xds.Update{Fleet: fleet, Index: p.fleets[fleet]}
+	u := xds.Update{Fleet: fleet, Index: p.lastChange[fleet]}
 	for _, r := range p.state.Resources(fleet) {
 		if r.Issue == resource.None {
 			continue
@@ -171,6 +176,6 @@ func (p *Pipeline) reissueFor(fleet string) {
 		}
 	}
 	if len(u.Resources) > 0 {
-		p.guard(fleet, func() { p.server.Apply([]xds.Update{u}) })
+		p.recoverForFleet(fleet, func() { p.server.Apply([]xds.Update{u}) })
 	}
 }

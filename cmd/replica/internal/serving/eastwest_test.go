@@ -41,13 +41,13 @@ func versionOf(i *Issuer) string {
 func TestTrafficCertificatesAreReplaced(t *testing.T) {
 	one := newIssuer(t, "", 1)
 	two := newIssuer(t, "", 1)
-	now := time.Unix(0, 0).Add(100 * trafficPeriod)
-	one.now, two.now = func() time.Time { return now }, func() time.Time { return now.Add(trafficPeriod - time.Second) }
+	now := time.Unix(0, 0).Add(100 * trafficCertPeriod)
+	one.now, two.now = func() time.Time { return now }, func() time.Time { return now.Add(trafficCertPeriod - time.Second) }
 	first := versionOf(one)
 	if first == "" || versionOf(two) != first {
 		t.Errorf("versions %q and %q in one period", first, versionOf(two))
 	}
-	now = now.Add(trafficPeriod)
+	now = now.Add(trafficCertPeriod)
 	if versionOf(one) == first {
 		t.Error("the version is the same in the next period, so that no proxy gets the new certificate")
 	}
@@ -67,7 +67,7 @@ func TestEdgeReplicaKeepsItsAuthority(t *testing.T) {
 	if got := versionOf(before); got != "" {
 		t.Errorf("a certificate without an authority: %s", got)
 	}
-	if err := edge.TakeAuthority(delegated); err != nil {
+	if err := edge.StoreAuthority(delegated); err != nil {
 		t.Fatal(err)
 	}
 	after := newIssuer(t, dir, 2)

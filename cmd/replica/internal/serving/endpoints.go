@@ -21,62 +21,62 @@ import (
 // EndpointKinds are the kinds of objects from which endpoints are compiled.
 var EndpointKinds = append(kinds.Names(kinds.OwnEndpoints), "EndpointSlice")
 
-// OwnEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group can be reached. It
-// compiles the endpoints that the store contains from the current objects of the cluster, and serves the result instead
-// of the stored version, in the same way as uncommitted endpoints (ahead.go). While its own watches deliver nothing,
-// it serves the endpoints that the group has sent since they last did.
-type OwnEndpoints struct {
-	// Hears reports whether the changes of the cluster reach this replica; nil = they always do. It must be set before
-	// Run.
-	Hears func() bool
-	// Heard is Config.Heard for the cluster. It must be set before Run.
-	Heard func(context.Context) time.Time
+// EdgeEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group is reachable. It
+// recompiles each endpoints record in the store from the cluster's current objects. It serves the result in place of
+// the stored version, in the same way as uncommitted endpoints (ahead.go). While the replica's own watches are down, it
+// serves the endpoints that the group has sent since the watches last delivered a change.
+type EdgeEndpoints struct {
+	// IsConnected reports whether the cluster's changes reach this replica. Nil means that they always do. It must be
+	// set before Run.
+	IsConnected func() bool
+	// LastContact is like Config.Heard, for this cluster. It must be set before Run.
+	LastContact func(context.Context) time.Time
 
 	cluster string
 	db      *store.Store
 	pipe    *Pipeline
 
-	mu       sync.Mutex
-	compiler *translate.Compiler
-	synced   bool                // the cluster was read completely: before that, unknown is not absent
-	compared bool                // all endpoints of the store were compared with it
-	served   map[record.Key]bool // endpoints that differ from those of the store, or did
-	disputed map[record.Key]bool // the group has sent other endpoints after the last change that this replica saw
-	yielded  map[record.Key]bool // the group's endpoints are served, until this replica hears again
-	news     bool                // endpoints were disputed since the last call of yield
-	seq      uint64
+	mu              sync.Mutex
+	compiler        *translate.Compiler
+	synced          bool                // the cluster was read completely; until then, a missing object may exist
+	compared        bool                // all endpoints in the store were compared with the cluster
+	overridden      map[record.Key]bool // endpoints that differ, or once differed, from the stored version
+	newerInStore    map[record.Key]bool // endpoints that the group changed after this replica last saw a change
+	servedFromStore map[record.Key]bool // endpoints served from the store until this replica reconnects
+	needsProbe      bool                // newerInStore has grown since the last updateFallback
+	seq             uint64
 }
 
-// NewOwnEndpoints returns the OwnEndpoints of the edge replica that has this pipeline.
-func NewOwnEndpoints(cluster string, pipe *Pipeline) *OwnEndpoints {
-	o := &OwnEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, served: map[record.Key]bool{},
-		disputed: map[record.Key]bool{}, yielded: map[record.Key]bool{},
-		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true, Level: ownLevel(pipe.db),
+// NewEdgeEndpoints returns the EdgeEndpoints for an edge replica's cluster and pipeline.
+func NewEdgeEndpoints(cluster string, pipe *Pipeline) *EdgeEndpoints {
+	o := &EdgeEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, overridden: map[record.Key]bool{},
+		newerInStore: map[record.Key]bool{}, servedFromStore: map[record.Key]bool{},
+		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true, Level: edgeFormatLevel(pipe.db),
 			Owns: func(string) bool { return true }})}
-	pipe.confirming.own.Store(o)
+	pipe.confirmState.edgeEndpoints.Store(o)
 	return o
 }
 
-// ownLevel returns the format level at which an edge replica compiles endpoints. Below format.Overflowing, its store
-// does not tell the level of the group.
-func ownLevel(db *store.Store) int { return max(db.Level(), format.Overflowing-1) }
+// edgeFormatLevel returns the format level at which an edge replica compiles endpoints. Below format.Overflowing, an
+// edge replica's store does not record the group's level.
+func edgeFormatLevel(db *store.Store) int { return max(db.Level(), format.Overflowing-1) }
 
-// followLevel compiles the endpoints again at the level of the store, which may have risen.
-func (o *OwnEndpoints) followLevel() {
+// updateLevel recompiles the endpoints at the store's format level, which may have risen.
+func (o *EdgeEndpoints) updateLevel() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.serve(keysOf(o.compiler.SetLevel(ownLevel(o.db))))
+	o.serve(keysOf(o.compiler.SetLevel(edgeFormatLevel(o.db))))
 }
 
-// isCurrent reports whether the endpoints that are served are those of the cluster.
-func (o *OwnEndpoints) isCurrent() bool {
+// isCurrent reports whether the served endpoints reflect the cluster's current objects.
+func (o *EdgeEndpoints) isCurrent() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.synced && o.compared
 }
 
-// Observe applies events of the cluster.
-func (o *OwnEndpoints) Observe(events []event.Event, synced bool) {
+// Observe applies the cluster's events, and serves the endpoints that they change.
+func (o *EdgeEndpoints) Observe(events []event.Event, synced bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	changed := keysOf(o.compiler.Apply(events))
@@ -84,7 +84,7 @@ func (o *OwnEndpoints) Observe(events []event.Event, synced bool) {
 		o.synced, changed = true, slices.Collect(maps.Keys(o.compiler.Records()))
 	}
 	for _, k := range changed {
-		delete(o.disputed, k)
+		delete(o.newerInStore, k)
 	}
 	o.serve(changed)
 }
@@ -96,9 +96,9 @@ func keysOf(out translate.Output) (keys []record.Key) {
 	return keys
 }
 
-// Run follows the store until ctx is done. Changed records may need other endpoints, or contain newer ones from the
-// group.
-func (o *OwnEndpoints) Run(ctx context.Context) error {
+// Run follows the store until ctx is done. A change in the store may require different endpoints records, or may bring
+// newer endpoints from the group.
+func (o *EdgeEndpoints) Run(ctx context.Context) error {
 	events, cancel := o.db.Subscribe()
 	defer cancel()
 	tick := loop.After(time.Second)
@@ -107,11 +107,11 @@ func (o *OwnEndpoints) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick:
-			o.yield()
+			o.updateFallback()
 			tick = loop.After(time.Second)
-		case <-o.pipe.rebuilt: // also at the start
-			o.followLevel()
-			if err := o.readAll(); err != nil {
+		case <-o.pipe.rebuilt: // This also fires at startup.
+			o.updateLevel()
+			if err := o.compareAll(); err != nil {
 				return err
 			}
 		case e, ok := <-events:
@@ -122,15 +122,15 @@ func (o *OwnEndpoints) Run(ctx context.Context) error {
 				return nil // ctx is done
 			}
 			if e.LevelRaised {
-				o.followLevel()
+				o.updateLevel()
 			}
-			o.follow(e.Changes)
+			o.compareChanges(e.Changes)
 		}
 	}
 }
 
-// readAll compares all endpoints in the store with those of the cluster.
-func (o *OwnEndpoints) readAll() error {
+// compareAll compares all endpoints in the store with the cluster's endpoints.
+func (o *EdgeEndpoints) compareAll() error {
 	var all []store.Change
 	_, err := o.db.SnapshotCluster(o.cluster, func(c store.Change) error {
 		if c.Key.Kind == record.KindEndpoints {
@@ -138,18 +138,18 @@ func (o *OwnEndpoints) readAll() error {
 		}
 		return nil
 	})
-	o.compare(all, false) // they may be from a group that has not read the cluster for days
+	o.compare(all, false) // The stored endpoints may come from a group that has not read the cluster for days.
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.compared = true
 	return err
 }
 
-// follow compares the endpoints among changed records with those of the cluster.
-func (o *OwnEndpoints) follow(changes []store.Change) { o.compare(changes, true) }
+// compareChanges compares the endpoints records among changes with the cluster's endpoints.
+func (o *EdgeEndpoints) compareChanges(changes []store.Change) { o.compare(changes, true) }
 
-// compare implements follow. news means that the group has just changed the records.
-func (o *OwnEndpoints) compare(changes []store.Change, news bool) {
+// compare implements compareAll and compareChanges. news means that the group has just changed the records.
+func (o *EdgeEndpoints) compare(changes []store.Change, news bool) {
 	needed := map[record.Key]bool{}
 	for _, c := range changes {
 		if c.Key.Kind == record.KindEndpoints && c.Key.Cluster == o.cluster {
@@ -163,42 +163,44 @@ func (o *OwnEndpoints) compare(changes []store.Change, news bool) {
 	defer o.mu.Unlock()
 	o.compiler.UpdateReferenced(needed)
 	for k, exists := range needed {
-		delete(o.disputed, k)
+		delete(o.newerInStore, k)
 		if news && exists && o.synced && o.compared {
-			o.disputed[k], o.news = true, true
+			o.newerInStore[k], o.needsProbe = true, true
 		}
 	}
 	o.serve(slices.Collect(maps.Keys(needed)))
 }
 
-func (o *OwnEndpoints) isDeaf() bool { return o.Hears != nil && !o.Hears() }
+func (o *EdgeEndpoints) isDisconnected() bool { return o.IsConnected != nil && !o.IsConnected() }
 
-// yield serves the group's version of the disputed endpoints, if this replica may have missed changes, and its own
-// again afterwards.
-func (o *OwnEndpoints) yield() {
-	deaf := o.isDeaf()
+// updateFallback serves the group's version of the endpoints in newerInStore while this replica is disconnected from
+// its cluster. Once the replica has reconnected, it serves the locally compiled version again.
+func (o *EdgeEndpoints) updateFallback() {
+	deaf := o.isDisconnected()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.news && len(o.disputed) > 0 && o.Heard != nil { // The source then checks its watches at once.
+	// Calling LastContact makes the source probe its watches at once.
+	if o.needsProbe && len(o.newerInStore) > 0 && o.LastContact != nil {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
-		o.Heard(ended)
+		o.LastContact(ended)
 	}
-	o.news = false
-	keys := o.disputed
+	o.needsProbe = false
+	keys := o.newerInStore
 	if !deaf {
-		keys, o.yielded = o.yielded, map[record.Key]bool{}
+		keys, o.servedFromStore = o.servedFromStore, map[record.Key]bool{}
 	}
 	o.serve(slices.Collect(maps.Keys(keys)))
 }
 
-// serve serves the compiled endpoints among the records keys, if they differ from the store. The caller holds mu.
-func (o *OwnEndpoints) serve(keys []record.Key) {
+// serve serves the locally compiled version of each endpoints record in keys, if it differs from the stored version.
+// The caller holds mu.
+func (o *EdgeEndpoints) serve(keys []record.Key) {
 	if !o.synced {
 		return
 	}
 	var out []shard.EndpointUpdate
-	deaf := o.isDeaf()
+	deaf := o.isDisconnected()
 	for _, k := range keys {
 		put, ok := o.compiler.Record(k)
 		if k.Kind != record.KindEndpoints || !ok {
@@ -206,19 +208,19 @@ func (o *OwnEndpoints) serve(keys []record.Key) {
 		}
 		stored, err := o.db.Get(k)
 		if err != nil || stored == nil {
-			delete(o.served, k)
+			delete(o.overridden, k)
 			continue
 		}
-		if deaf && o.disputed[k] {
-			put.Payload, o.yielded[k] = stored.Cur.Payload, true
+		if deaf && o.newerInStore[k] {
+			put.Payload, o.servedFromStore[k] = stored.Cur.Payload, true
 		}
 		if record.Equal(stored.Cur.Payload, put.Payload) {
-			delete(o.disputed, k)
-			if !o.served[k] {
+			delete(o.newerInStore, k)
+			if !o.overridden[k] {
 				continue
 			}
 		}
-		o.served[k] = true
+		o.overridden[k] = true
 		o.seq++
 		out = append(out, shard.EndpointUpdate{Key: k, Epoch: o.pipe.epoch(k), Seq: o.seq, After: math.MaxUint64,
 			Payload: put.Payload})

@@ -35,7 +35,7 @@ func backendAt(t *testing.T, address string) (out []event.Event) {
 func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
-	o := NewOwnEndpoints(replicatest.Cluster, p)
+	o := NewEdgeEndpoints(replicatest.Cluster, p)
 	group := func(address string) { // what the group commits, and the edge replica gets
 		t.Helper()
 		c.Put(replicatest.GatewayWith("8080") + strings.ReplaceAll(replicatest.OneBackend, "10.0.0.1", address))
@@ -44,7 +44,7 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 		if _, err := c.DB.Snapshot(func(c store.Change) error { all = append(all, c); return nil }); err != nil {
 			t.Fatal(err)
 		}
-		o.follow(all)
+		o.compareChanges(all)
 	}
 	serves := func(what, address string) {
 		t.Helper()
@@ -72,33 +72,33 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	}
 	serves("the store was replaced, and not compared yet", "10.0.0.4")
 	<-p.rebuilt
-	if err := o.readAll(); err != nil {
+	if err := o.compareAll(); err != nil {
 		t.Fatal(err)
 	}
 	serves("the store was replaced", "10.0.0.4")
 
 	hears := true
-	o.Hears = func() bool { return hears }
+	o.IsConnected = func() bool { return hears }
 	o.Observe(backendAt(t, "10.0.0.5"), true)
 	hears = false
-	o.yield()
+	o.updateFallback()
 	serves("its watches are silent, and the group has nothing new", "10.0.0.5")
 	hears = true
 	group("10.0.0.6")
 	hears = false
-	o.yield()
+	o.updateFallback()
 	serves("the group had a change before the silence was noticed", "10.0.0.6")
 	group("10.0.0.7")
 	serves("the group has a change during the silence", "10.0.0.7")
 	hears = true
-	o.yield()
+	o.updateFallback()
 	serves("its watches work again, and have missed nothing", "10.0.0.5")
 	o.Observe(backendAt(t, "10.0.0.8"), true)
 	serves("its watches deliver a change", "10.0.0.8")
-	if err := o.readAll(); err != nil {
+	if err := o.compareAll(); err != nil {
 		t.Fatal(err)
 	}
 	hears = false
-	o.yield()
+	o.updateFallback()
 	serves("the same old copy was read again", "10.0.0.8")
 }

@@ -16,65 +16,67 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// After a start, a replica loads the member clusters on its disk one by one, while it already follows the log. The
-// clusters that somebody waits for come first. Changes of a cluster that has not been read yet are skipped, because it
-// is read from the store later. Until a cluster is loaded, it is not complete (complete.go), and its proxies wait.
+// After a start, a replica loads the member clusters from its disk one by one, while it already follows the log. The
+// clusters that a proxy or a task waits for come first. Changes to a cluster that has not been read yet are skipped,
+// because that cluster is read from the store later. Until a cluster is loaded, it is not complete (complete.go), and
+// its proxies wait.
 
-// loadAtOnce is the number of records after which a cluster that no proxy waits for yields to changes and to proxies.
-const loadAtOnce = 512
+// loadBatchSize is the number of records that one step loads of a cluster that no proxy waits for. Between steps, the
+// pipeline serves changes and loads more urgent clusters.
+const loadBatchSize = 512
 
-// urgency orders the clusters that are not loaded yet.
-type urgency int
+// loadPriority orders the clusters that are not loaded yet. Higher priorities are loaded first.
+type loadPriority int
 
 const (
-	unwanted urgency = iota
-	wantedByTask
-	wantedByProxy
-	wantedByAll // the records that belong to no cluster
+	priorityIdle loadPriority = iota
+	priorityTask
+	priorityProxy
+	priorityGlobal // for the records that belong to no cluster
 )
 
-// atOnce returns how many records of a cluster are assembled in one step.
-func (u urgency) atOnce() int {
-	if u < wantedByProxy {
-		return loadAtOnce
+// batchSize returns how many records of a cluster are assembled in one step.
+func (u loadPriority) batchSize() int {
+	if u < priorityProxy {
+		return loadBatchSize
 	}
 	return math.MaxInt
 }
 
-// loading holds the clusters that are not loaded yet. Only the goroutine that applies changes modifies it, apart from
-// the urgencies. It reads it without mu.
-type loading struct {
+// loadQueue holds the clusters that are not loaded yet. Apart from the priorities, only the goroutine that applies
+// changes modifies the queue, so that goroutine reads it without holding mu.
+type loadQueue struct {
 	mu      sync.Mutex
-	pending map[string]*pendingCluster // "" = the records that belong to no cluster
-	order   []*pendingCluster          // of equally urgent ones, the first is loaded first
+	pending map[string]*pendingCluster // the key "" is for the records that belong to no cluster
+	order   []*pendingCluster          // among equal priorities, earlier clusters are loaded first
 
-	stalls   atomic.Bool     // a step reads a cluster, or assembles more than loadAtOnce records
-	complete map[string]bool // clusters that are complete in the store, but still have to wait
-	borrowing
+	inLongStep atomic.Bool     // a step is reading a cluster, or assembling more than loadBatchSize records
+	complete   map[string]bool // clusters that are complete in the store, but are not loaded yet
+	preloadState
 }
 
 type pendingCluster struct {
-	name    string
-	urgency urgency       // guarded by loading.mu
-	done    chan struct{} // closed once the cluster is served
+	name     string
+	priority loadPriority  // guarded by loadQueue.mu
+	done     chan struct{} // closed once the cluster is served
 
-	rest    []store.Change     // the records that were read, but are not assembled yet
-	changed map[store.Key]bool // records that have changed since they were read; nil = they were not read
+	unassembled []store.Change     // the records that were read, but are not assembled yet
+	changed     map[store.Key]bool // records that changed after they were read; nil until the cluster is read
 }
 
-// begin makes clusters pending.
-func (l *loading) begin(clusters []string) {
+// begin queues the clusters for loading, together with the records that belong to no cluster.
+func (l *loadQueue) begin(clusters []string) {
 	l.pending, l.complete = map[string]*pendingCluster{}, map[string]bool{}
 	for _, name := range append([]string{""}, clusters...) {
 		l.pending[name] = &pendingCluster{name: name, done: make(chan struct{})}
 		l.order = append(l.order, l.pending[name])
 	}
-	l.pending[""].urgency = wantedByAll
+	l.pending[""].priority = priorityGlobal
 }
 
-// want raises the urgency of a cluster. It returns a channel that is closed once the cluster is served, or nil if it
-// is served already.
-func (l *loading) want(cluster string, u urgency) <-chan struct{} {
+// prioritize raises the priority of a cluster to at least u. It returns a channel that is closed once the cluster is
+// served, or nil if the cluster is served already.
+func (l *loadQueue) prioritize(cluster string, u loadPriority) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.pending[cluster]
@@ -84,54 +86,55 @@ func (l *loading) want(cluster string, u urgency) <-chan struct{} {
 			return nil
 		}
 	}
-	if u > c.urgency {
-		c.urgency = u
+	if u > c.priority {
+		c.priority = u
 		l.order = append(slices.DeleteFunc(l.order, func(other *pendingCluster) bool { return other == c }), c)
 	}
 	return c.done
 }
 
-// wantFleet implements xds.Config.Loaded.
-func (l *loading) wantFleet(fleet string) <-chan struct{} {
+// prioritizeFleet implements xds.Config.Loaded.
+func (l *loadQueue) prioritizeFleet(fleet string) <-chan struct{} {
 	cluster, _, _ := record.SplitName(fleet)
-	return l.want(cluster, wantedByProxy)
+	return l.prioritize(cluster, priorityProxy)
 }
 
 // isPending reports whether a cluster is not served yet.
-func (l *loading) isPending(cluster string) bool { return l.want(cluster, unwanted) != nil }
+func (l *loadQueue) isPending(cluster string) bool { return l.prioritize(cluster, priorityIdle) != nil }
 
-// next returns the most urgent cluster, or nil if none is left.
-func (l *loading) next() (next *pendingCluster, u urgency) {
+// next returns the pending cluster with the highest priority, or nil if none is left.
+func (l *loadQueue) next() (next *pendingCluster, u loadPriority) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.order {
-		if next == nil || c.urgency > u {
-			next, u = c, c.urgency
+		if next == nil || c.priority > u {
+			next, u = c, c.priority
 		}
 	}
 	return next, u
 }
 
-// remove forgets a cluster that is assembled.
-func (l *loading) remove(c *pendingCluster) {
+// remove removes a fully assembled cluster from the queue.
+func (l *loadQueue) remove(c *pendingCluster) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.pending, c.name)
 	l.order = slices.DeleteFunc(l.order, func(other *pendingCluster) bool { return other == c })
 }
 
-// restart forgets what was read of the pending clusters, because the state is built anew.
-func (l *loading) restart() {
+// restart discards the records that were read for pending clusters, because the state is being rebuilt.
+func (l *loadQueue) restart() {
 	for _, c := range l.pending {
-		c.rest, c.changed = nil, nil
+		c.unassembled, c.changed = nil, nil
 	}
 	clear(l.complete)
-	l.borrowing = borrowing{}
+	l.preloadState = preloadState{}
 }
 
-// takes reports whether a change at an index must be assembled now.
-func (l *loading) takes(k store.Key, index uint64) bool {
-	if asOf, ok := l.borrowed[k]; ok {
+// admitChange reports whether a change to record k at index must be assembled now. If k's cluster is partly loaded, it
+// also marks the copy of k that was read earlier as outdated.
+func (l *loadQueue) admitChange(k store.Key, index uint64) bool {
+	if asOf, ok := l.preloaded[k]; ok {
 		return index > asOf
 	}
 	c := l.pending[k.Cluster]
@@ -141,65 +144,67 @@ func (l *loading) takes(k store.Key, index uint64) bool {
 	return c == nil || c.changed != nil
 }
 
-// prepare checks records, and notes which clusters are to be loaded.
+// prepare initializes the pipeline, queues the store's clusters for loading, and runs Config.Check on the records.
 func (p *Pipeline) prepare(records []*store.Record) error {
-	p.logged, p.advanced, p.rebuilt = map[store.Key]logged{}, make(chan struct{}), make(chan struct{}, 1)
-	p.confirming.doubted = make(chan struct{}, 1)
+	p.lastProposal, p.progressChanged, p.rebuilt = map[store.Key]proposalID{}, make(chan struct{}), make(chan struct{}, 1)
+	p.confirmState.recheck = make(chan struct{}, 1)
 	p.events, p.cancel = p.db.Subscribe()
-	p.from, p.served = p.db.Applied(), p.db.Applied()
-	p.state, p.drained = p.newState()
-	p.fleets, p.missedStep = map[string]uint64{}, map[string]bool{}
-	p.uncommitted = map[store.Key]ahead{}
-	p.loading.begin(p.db.ClustersWithRecords())
-	p.finish(CompleteClusters(p.db)...)
-	for i := 0; p.check != nil && i < len(records); i++ {
-		if err := p.check(records[i]); err != nil {
+	p.rebuildIndex, p.servedIndex = p.db.Applied(), p.db.Applied()
+	p.state, p.drainIndex = p.newState()
+	p.lastChange, p.needsFullUpdate = map[string]uint64{}, map[string]bool{}
+	p.uncommitted = map[store.Key]uncommittedUpdate{}
+	p.loadQueue.begin(p.db.ClustersWithRecords())
+	p.markComplete(CompleteClusters(p.db)...)
+	for i := 0; p.checkRecord != nil && i < len(records); i++ {
+		if err := p.checkRecord(records[i]); err != nil {
 			return fmt.Errorf("reading the route store: %w", err)
 		}
 	}
 	return nil
 }
 
-// Load loads all clusters before Run is called. Without it, Run loads them. After an error, it leaves the rest to Run.
+// Load loads all clusters, and may be called before Run. Run loads the clusters that remain, if Load was not called or
+// has stopped at an error.
 func (p *Pipeline) Load() {
-	for c, _ := p.loading.next(); c != nil; c, _ = p.loading.next() {
-		if err := p.load(context.Background(), c, math.MaxInt); err != nil {
+	for c, _ := p.loadQueue.next(); c != nil; c, _ = p.loadQueue.next() {
+		if err := p.loadStep(context.Background(), c, math.MaxInt); err != nil {
 			p.log.Error("a member cluster is not served", "cluster", c.name, "err", err)
-			c.rest, c.changed = nil, nil // It must be read again.
+			c.unassembled, c.changed = nil, nil // The cluster must be read again.
 			return
 		}
 	}
 }
 
-// load takes one step towards serving a cluster: it reads its records, or assembles some of them.
-func (p *Pipeline) load(ctx context.Context, c *pendingCluster, most int) error {
-	n := min(len(c.rest), most)
-	p.loading.stalls.Store(n > loadAtOnce || c.changed == nil)
-	defer p.loading.stalls.Store(false)
+// loadStep does the next step of loading a cluster. The first step reads the cluster's records, and each later step
+// assembles a batch of them.
+func (p *Pipeline) loadStep(ctx context.Context, c *pendingCluster, most int) error {
+	n := min(len(c.unassembled), most)
+	p.loadQueue.inLongStep.Store(n > loadBatchSize || c.changed == nil)
+	defer p.loadQueue.inLongStep.Store(false)
 	if c.changed == nil {
-		return p.read(ctx, c)
+		return p.readCluster(ctx, c)
 	}
-	records := slices.DeleteFunc(c.rest[:n], func(r store.Change) bool {
-		_, borrowed := p.loading.borrowed[r.Key]
+	records := slices.DeleteFunc(c.unassembled[:n], func(r store.Change) bool {
+		_, borrowed := p.loadQueue.preloaded[r.Key]
 		return borrowed || c.changed[r.Key]
 	})
-	c.rest = c.rest[n:]
+	c.unassembled = c.unassembled[n:]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	changes, err := p.changesOf(records)
 	if err != nil {
 		return err
 	}
-	clear(records) // The rest shares their array.
-	p.publish(span{first: p.served}, p.state.Apply(changes))
-	if len(c.rest) == 0 {
+	clear(records) // Release the records, whose backing array c.unassembled keeps alive.
+	p.publish(logSpan{first: p.servedIndex}, p.state.Apply(changes))
+	if len(c.unassembled) == 0 {
 		p.finishLoading(c)
 	}
 	return nil
 }
 
-// read reads the records of a cluster, and brings all that is assembled to the same index.
-func (p *Pipeline) read(ctx context.Context, c *pendingCluster) error {
+// readCluster reads a snapshot of a cluster's records, and advances the assembled state to the snapshot's index.
+func (p *Pipeline) readCluster(ctx context.Context, c *pendingCluster) error {
 	var routes, others []store.Change
 	index, err := p.db.SnapshotCluster(c.name, func(r store.Change) error {
 		switch {
@@ -217,19 +222,19 @@ func (p *Pipeline) read(ctx context.Context, c *pendingCluster) error {
 	if err := p.stepTo(ctx, index); err != nil {
 		return err
 	}
-	if p.served == index { // A rebuild may have gone further.
+	if p.servedIndex == index { // A rebuild may have gone further.
 		// Routes come last, so that each is evaluated only once.
-		c.rest, c.changed = append(others, routes...), map[store.Key]bool{}
+		c.unassembled, c.changed = append(others, routes...), map[store.Key]bool{}
 	}
 	return nil
 }
 
 var errStoreClosed = errors.New("the route store is closed")
 
-// stepTo serves the events up to an index that the store has, and no later ones.
+// stepTo serves the store's events up to index, and no later events. The store must already have reached index.
 func (p *Pipeline) stepTo(ctx context.Context, index uint64) error {
 	var events []store.Event
-	for at := p.served; at < index; {
+	for at := p.servedIndex; at < index; {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -245,37 +250,37 @@ func (p *Pipeline) stepTo(ctx context.Context, index uint64) error {
 
 // finishLoading records that a cluster is served. The caller holds mu.
 func (p *Pipeline) finishLoading(c *pendingCluster) {
-	p.loading.remove(c)
+	p.loadQueue.remove(c)
 	if c.name == "" {
-		p.finish(slices.Collect(maps.Keys(p.loading.complete))...)
-	} else if p.loading.complete[c.name] {
-		p.finish(c.name)
+		p.markComplete(slices.Collect(maps.Keys(p.loadQueue.complete))...)
+	} else if p.loadQueue.complete[c.name] {
+		p.markComplete(c.name)
 	}
 	close(c.done)
-	if len(p.loading.pending) == 0 {
-		p.markServed(p.served)
+	if len(p.loadQueue.pending) == 0 {
+		p.markServed(p.servedIndex)
 		loop.Notify(p.rebuilt)
 	}
 }
 
-// changesOf converts records to the input of assembly, and adds what they need of pending clusters. If there are
-// deletions, the caller holds mu.
+// changesOf converts stored records to assembly input, and adds their dependencies from pending clusters. If records
+// includes deletions, the caller holds mu.
 func (p *Pipeline) changesOf(records []store.Change) ([]assemble.Change, error) {
 	changes := make([]assemble.Change, len(records))
 	for i, r := range records {
-		changes[i] = p.change(r)
+		changes[i] = p.convertChange(r)
 	}
-	borrowed, err := p.borrow(records)
+	borrowed, err := p.preloadDependencies(records)
 	return newestOf(append(changes, borrowed...)), err
 }
 
-// Hurry makes a cluster the next one to be loaded, because a proxy waits for it.
-func (p *Pipeline) Hurry(cluster string) { p.loading.want(cluster, wantedByProxy) }
+// PrioritizeCluster moves a cluster to the front of the load queue, because a proxy waits for it.
+func (p *Pipeline) PrioritizeCluster(cluster string) { p.loadQueue.prioritize(cluster, priorityProxy) }
 
 // AwaitCluster waits until one member cluster is served up to an index. If the cluster is not loaded yet, the call
 // raises its priority. If cluster is empty, AwaitCluster waits only for the clusters that are loaded already.
 func (p *Pipeline) AwaitCluster(ctx context.Context, cluster string, index uint64) error {
-	if loaded := p.loading.want(cluster, wantedByTask); loaded != nil {
+	if loaded := p.loadQueue.prioritize(cluster, priorityTask); loaded != nil {
 		select {
 		case <-loaded:
 		case <-ctx.Done():

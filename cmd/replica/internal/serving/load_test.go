@@ -13,15 +13,15 @@ import (
 )
 
 func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
-	l := &loading{}
+	l := &loadQueue{}
 	l.begin([]string{"a", "b", "c", "d", "e"})
-	l.want("b", wantedByTask)
-	awaited := l.wantFleet("e/default/gw")
-	l.wantFleet("d/default/gw")
-	if l.wantFleet("e/default/other") != awaited {
+	l.prioritize("b", priorityTask)
+	awaited := l.prioritizeFleet("e/default/gw")
+	l.prioritizeFleet("d/default/gw")
+	if l.prioritizeFleet("e/default/other") != awaited {
 		t.Error("the fleets of one cluster wait for different things")
 	}
-	if l.wantFleet("unknown/default/gw") != l.pending[""].done {
+	if l.prioritizeFleet("unknown/default/gw") != l.pending[""].done {
 		t.Error("a fleet that is not on disk does not wait for the global policies")
 	}
 	var order []string
@@ -32,7 +32,7 @@ func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
 	if want := []string{"", "e", "d", "b", "a", "c"}; !slices.Equal(order, want) {
 		t.Errorf("order %v, want %v", order, want)
 	}
-	if l.wantFleet("d/default/gw") != nil || l.wantFleet("unknown/default/gw") != nil {
+	if l.prioritizeFleet("d/default/gw") != nil || l.prioritizeFleet("unknown/default/gw") != nil {
 		t.Error("a fleet that is already served waits")
 	}
 }
@@ -42,7 +42,7 @@ func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
 func TestProxiesWaitWhileAReplicaStarts(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	c.Put(replicatest.GatewayWith("8080", "9090"))
-	c.Swept()
+	c.FinishSweep()
 	asked := make(chan struct{}, 1)
 	s, err := New(Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler),
 		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}},
@@ -54,7 +54,7 @@ func TestProxiesWaitWhileAReplicaStarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.cancel)
-	next := replicatest.Listens(t, s.Server())
+	next := replicatest.WatchListeners(t, s.Server())
 	<-asked
 	if n := len(s.Server().Proxies()); n != 0 {
 		t.Errorf("%d proxies are served before anything was read", n)

@@ -13,52 +13,55 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// This file has both sides of the question by which a replica has its endpoints confirmed (confirm.go).
+// This file implements both sides of the call with which a replica asks shard owners to confirm its endpoints
+// (confirm.go).
 
-// OwnerCall is the name of the call between replicas that AnswerAsOwner answers. Its body lists the member clusters in
-// question. Earlier releases send none, and ignore it: their question and their answer are about all clusters.
+// OwnerCall is the name of the call with which a replica asks a shard owner to confirm endpoints. The request body
+// lists the member clusters to confirm. Earlier releases send no body and ignore a body that they receive, so their
+// requests and answers cover all clusters.
 const OwnerCall = "current-endpoints"
 
 const (
-	ownerTimeout  = time.Second            // of one call, including the wait for its index
-	hearTimeout   = 200 * time.Millisecond // for which an owner delays its answer to make sure that it hears
-	roundInterval = 50 * time.Millisecond  // minimum between two calls to one owner, however many proxies wait
+	ownerTimeout   = time.Second            // limit for one call, including the wait for the answer's index
+	contactTimeout = 200 * time.Millisecond // how long an owner delays its answer to probe its clusters
+	roundInterval  = 50 * time.Millisecond  // minimum time between calls to one owner, however many proxies wait
 )
 
-// ownerAnswer is what a replica knows about the shards for which it is current (shard.Manager.Current).
+// ownerAnswer is the response to OwnerCall. It describes the shards for which the owner is up to date
+// (shard.Manager.Current).
 type ownerAnswer struct {
 	Shards  []store.Shard          `json:"shards"`
 	Index   uint64                 `json:"index"`
-	Updates []shard.EndpointUpdate `json:"updates"` // all that may be newer than Index
-	// Unheard says for member clusters how long before the question the owner last heard them.
+	Updates []shard.EndpointUpdate `json:"updates"` // all updates that may be newer than Index
+	// Unheard holds, by member cluster, how long before the request the owner last had contact with the cluster.
 	Unheard map[string]time.Duration `json:"unheard,omitempty"`
-	// Following lists further shards of which only the endpoints are current (shard.Manager.Following).
+	// Following lists additional shards for which only the endpoints are current (shard.Manager.Following).
 	Following []store.Shard `json:"following,omitempty"`
 }
 
-// confirmation is a shard whose owner has the endpoints that its cluster had at a time, or newer ones.
+// confirmation states that a shard's owner has endpoints that are at least as new as the cluster's endpoints at asOf.
 type confirmation struct {
 	store.Shard
 	asOf     time.Time
-	compiled bool // the owner has also compiled the other records
+	compiled bool // the owner has also compiled the shard's other records
 }
 
-// outdates reports whether the owner knows what an update has said, or something newer.
-func (c confirmation) outdates(a ahead) bool {
-	return c.Covers(a.Key) && (c.Epoch == a.Epoch || c.Epoch > a.Epoch && !c.asOf.Before(a.arrived))
+// supersedes reports whether the owner already has the endpoints of the update a, or newer endpoints.
+func (c confirmation) supersedes(a uncommittedUpdate) bool {
+	return c.Covers(a.Key) && (c.Epoch == a.Epoch || c.Epoch > a.Epoch && !c.asOf.Before(a.arrivedAt))
 }
 
 // confirmations holds the answer of an owner, by member cluster.
 type confirmations map[string][]confirmation
 
-// Owning is what HandleOwner needs of a shard.Manager.
-type Owning interface {
+// ShardOwner is the part of shard.Manager that HandleOwner needs.
+type ShardOwner interface {
 	Current() (shards []store.Shard, index uint64)
 	Following() (shards []store.Shard, index uint64)
 }
 
 // HandleOwner returns the handler of OwnerCall.
-func (p *Pipeline) HandleOwner(m Owning) func(context.Context, string, []byte) ([]byte, error) {
+func (p *Pipeline) HandleOwner(m ShardOwner) func(context.Context, string, []byte) ([]byte, error) {
 	return func(_ context.Context, _ string, body []byte) ([]byte, error) {
 		shards, index := m.Current()
 		if len(body) == 0 {
@@ -69,20 +72,21 @@ func (p *Pipeline) HandleOwner(m Owning) func(context.Context, string, []byte) (
 			return nil, fmt.Errorf("decoding a question to an owner: %w", err)
 		}
 		following, theirs := m.Following()
-		return p.answer(byCluster(shards).in(clusters), byCluster(following).in(clusters), max(index, theirs))
+		return p.encodeOwnerAnswer(byCluster(shards).inClusters(clusters), byCluster(following).inClusters(clusters),
+			max(index, theirs))
 	}
 }
 
 // AnswerAsOwner returns the answer to OwnerCall, given the results of shard.Manager.Current.
 func (p *Pipeline) AnswerAsOwner(shards []store.Shard, index uint64) ([]byte, error) {
-	return p.answer(shards, nil, index)
+	return p.encodeOwnerAnswer(shards, nil, index)
 }
 
-func (p *Pipeline) answer(shards, following []store.Shard, index uint64) ([]byte, error) {
+func (p *Pipeline) encodeOwnerAnswer(shards, following []store.Shard, index uint64) ([]byte, error) {
 	own := byCluster(slices.Concat(shards, following))
 	unheard := p.unheard(own)
 	p.mu.RLock()
-	out := ownerAnswer{Shards: shards, Index: max(index, p.served), Unheard: unheard, Following: following}
+	out := ownerAnswer{Shards: shards, Index: max(index, p.servedIndex), Unheard: unheard, Following: following}
 	for k, a := range p.uncommitted {
 		if slices.ContainsFunc(own[k.Cluster], func(s store.Shard) bool { return s.Epoch == a.Epoch && s.Covers(k) }) {
 			out.Updates = append(out.Updates, a.EndpointUpdate)
@@ -92,19 +96,19 @@ func (p *Pipeline) answer(shards, following []store.Shard, index uint64) ([]byte
 	return json.Marshal(out)
 }
 
-// unheard returns ownerAnswer.Unheard for the clusters of shards.
+// unheard probes the clusters of the shards, and returns the value of ownerAnswer.Unheard.
 func (p *Pipeline) unheard(shards shardSet) map[string]time.Duration {
-	if p.confirming.heard == nil {
+	if p.confirmState.lastContact == nil {
 		return nil
 	}
 	asked, out := time.Now(), map[string]time.Duration{}
-	ctx, cancel := context.WithTimeout(context.Background(), hearTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), contactTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	for cluster := range shards {
 		all.Go(func() {
-			heard := p.confirming.heard(ctx, cluster)
+			heard := p.confirmState.lastContact(ctx, cluster)
 			mu.Lock()
 			defer mu.Unlock()
 			out[cluster] = max(asked.Sub(heard), 0)
@@ -114,59 +118,60 @@ func (p *Pipeline) unheard(shards shardSet) map[string]time.Duration {
 	return out
 }
 
-// owner lets all who wait for one replica share their calls to it.
-type owner struct {
-	rounds *rounds[confirmations]
+// ownerClient sends OwnerCall to one replica. Concurrent callers share the calls.
+type ownerClient struct {
+	rounds *sharedCall[confirmations]
 
 	mu      sync.Mutex
-	waiting map[string]int // by member cluster: the number of callers that wait for it
+	waiters map[string]int // number of waiting callers, by member cluster
 }
 
-func (o *owner) count(clusters []string, more int) {
+func (o *ownerClient) addWaiters(clusters []string, more int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, cluster := range clusters {
-		o.waiting[cluster] += more
-		if o.waiting[cluster] == 0 {
-			delete(o.waiting, cluster)
+		o.waiters[cluster] += more
+		if o.waiters[cluster] == 0 {
+			delete(o.waiters, cluster)
 		}
 	}
 }
 
-func (o *owner) clusters() []string {
+func (o *ownerClient) awaitedClusters() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Collect(maps.Keys(o.waiting))
+	return slices.Collect(maps.Keys(o.waiters))
 }
 
-// confirm returns what the owner confirms of some clusters, in a call that begins after this one.
-func (o *owner) confirm(ctx context.Context, clusters []string) (out []confirmation) {
-	o.count(clusters, 1)
-	defer o.count(clusters, -1)
-	answer, _ := o.rounds.next(ctx)
+// confirm returns the owner's confirmations for the clusters. They come from a remote call that starts after confirm is
+// called.
+func (o *ownerClient) confirm(ctx context.Context, clusters []string) (out []confirmation) {
+	o.addWaiters(clusters, 1)
+	defer o.addWaiters(clusters, -1)
+	answer, _ := o.rounds.do(ctx)
 	for _, cluster := range clusters {
 		out = append(out, answer[cluster]...)
 	}
 	return out
 }
 
-func (p *Pipeline) ownerNamed(replica string) *owner {
-	if known, ok := p.confirming.owners.Load(replica); ok {
-		return known.(*owner)
+func (p *Pipeline) ownerClientFor(replica string) *ownerClient {
+	if known, ok := p.confirmState.owners.Load(replica); ok {
+		return known.(*ownerClient)
 	}
-	o := &owner{waiting: map[string]int{}}
-	o.rounds = newRounds(roundInterval, func(ctx context.Context) confirmations {
-		answer, err := p.askOwner(ctx, replica, o.clusters())
+	o := &ownerClient{waiters: map[string]int{}}
+	o.rounds = newSharedCall(roundInterval, func(ctx context.Context) confirmations {
+		answer, err := p.askOwner(ctx, replica, o.awaitedClusters())
 		if err != nil {
 			p.log.Debug("an owner has not confirmed its endpoints", "replica", replica, "err", err)
 		}
 		return answer
 	})
-	known, _ := p.confirming.owners.LoadOrStore(replica, o)
-	return known.(*owner)
+	known, _ := p.confirmState.owners.LoadOrStore(replica, o)
+	return known.(*ownerClient)
 }
 
-// askOwners asks the owners of some shards, and returns the shards of the same clusters that they have confirmed.
+// askOwners calls the owners of the shards. It returns their confirmations for all shards in the same clusters.
 func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirmed []confirmation) {
 	questions := map[string]shardSet{} // by replica
 	for _, s := range shards {
@@ -179,7 +184,7 @@ func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirm
 	}
 	answers := make(chan []confirmation)
 	for replica, asked := range questions {
-		go func() { answers <- p.ownerNamed(replica).confirm(ctx, slices.Collect(maps.Keys(asked))) }()
+		go func() { answers <- p.ownerClientFor(replica).confirm(ctx, slices.Collect(maps.Keys(asked))) }()
 	}
 	for range questions {
 		confirmed = append(confirmed, <-answers...)
@@ -187,14 +192,15 @@ func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirm
 	return confirmed
 }
 
-// askOwner fetches the endpoints of a replica's shards in some clusters, serves them, and returns the confirmed shards.
+// askOwner fetches the endpoints of a replica's shards in the given clusters, and serves them. It returns the confirmed
+// shards.
 func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []string) (confirmations, error) {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
-	outdated, asked := p.uncommittedNow(), time.Now()
+	outdated, asked := p.copyUncommitted(), time.Now()
 	body, err := json.Marshal(clusters)
 	if err == nil {
-		body, err = p.confirming.call(ctx, replica, body)
+		body, err = p.confirmState.callOwner(ctx, replica, body)
 	}
 	if err != nil {
 		return nil, err
@@ -207,8 +213,8 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 		return nil, err
 	}
 	confirmed := p.confirmedBy(answer, asked)
-	mayBeNewer := func(k store.Key, a ahead) bool {
-		return !slices.ContainsFunc(confirmed[k.Cluster], func(c confirmation) bool { return c.outdates(a) })
+	mayBeNewer := func(k store.Key, a uncommittedUpdate) bool {
+		return !slices.ContainsFunc(confirmed[k.Cluster], func(c confirmation) bool { return c.supersedes(a) })
 	}
 	answer.Updates = slices.DeleteFunc(answer.Updates, func(a shard.EndpointUpdate) bool {
 		served, ok := outdated[a.Key]
@@ -219,9 +225,10 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	for _, a := range answer.Updates {
 		delete(outdated, a.Key)
 	}
-	p.revert(outdated)
-	// A former owner's update that is still served may be older than the owner's. The next answer decides.
-	for k, a := range p.uncommittedNow() {
+	p.revertToCommitted(outdated)
+	// If a former owner's update is still served, it may be older than the current owner's endpoints. The shard stays
+	// unconfirmed until the next answer.
+	for k, a := range p.copyUncommitted() {
 		for i, c := range confirmed[k.Cluster] {
 			if a.Epoch < c.Epoch && c.Covers(k) {
 				confirmed[k.Cluster][i].asOf = time.Time{}
@@ -231,7 +238,7 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	return confirmed, nil
 }
 
-// confirmedBy returns the shards of an answer that this replica knows in the same epoch.
+// confirmedBy returns a confirmation for each shard in the answer that has the same epoch in this replica's store.
 func (p *Pipeline) confirmedBy(answer ownerAnswer, asked time.Time) confirmations {
 	confirmed := confirmations{}
 	compiled, claimed := byCluster(answer.Shards), byCluster(slices.Concat(answer.Shards, answer.Following))
@@ -257,15 +264,15 @@ func byCluster(shards []store.Shard) shardSet {
 	return out
 }
 
-// in returns the shards of the given clusters.
-func (all shardSet) in(clusters []string) (shards []store.Shard) {
+// inClusters returns the shards of the given clusters.
+func (all shardSet) inClusters(clusters []string) (shards []store.Shard) {
 	for _, cluster := range clusters {
 		shards = append(shards, all[cluster]...)
 	}
 	return shards
 }
 
-// has reports whether the set has a shard in the same epoch.
+// has reports whether the set contains the shard s with the same epoch.
 func (all shardSet) has(s store.Shard) bool {
 	return slices.ContainsFunc(all[s.Cluster], func(t store.Shard) bool { return t.ID == s.ID && t.Epoch == s.Epoch })
 }

@@ -24,63 +24,65 @@ import (
 
 // Pipeline turns committed records into xDS resources. It needs no leader, no quorum and no Kubernetes API.
 type Pipeline struct {
-	db      *store.Store
-	server  *xds.Server
-	open    func(sealed, additional []byte) ([]byte, error)
-	issuer  *Issuer                   // nil = there is no traffic between clusters
-	check   func(*store.Record) error // returns an error if this replica must not start with a record
-	touch   func(keys []record.Key)   // called with the records whose objects may need a new status
-	selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
-	changed func(assemble.Delta)      // called with the effects of each step
-	log     *slog.Logger
+	db            *store.Store
+	server        *xds.Server
+	decrypt       func(sealed, additional []byte) ([]byte, error)
+	issuer        *Issuer                   // nil if there is no traffic between clusters
+	checkRecord   func(*store.Record) error // see Config.Check
+	touchStatus   func(keys []record.Key)   // see Config.Touch
+	touchBackends func(keys []record.Key)   // see Config.Selects
+	onDelta       func(assemble.Delta)      // see Config.Changed
+	log           *slog.Logger
 
-	stepped func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
+	onStep func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
-	standing   *standing.Monitor // may be nil
-	complete   completeness
-	loading    loading
-	confirming confirming
-	scopes     scopeUsers
-	unread     unread // used only by the goroutine that applies changes
+	monitor      *standing.Monitor // may be nil
+	completeness completeness
+	loadQueue    loadQueue
+	confirmState confirmState
+	scopeUsers   scopeUsers
+	unreadCerts  unreadCerts // used only by the goroutine that applies changes
 
-	// mu is held for a whole step. Queries of state do not hold it, since state has its own lock: they would delay
-	// endpoints that are sent ahead of the log.
+	// mu is held for a whole step. Queries of state do not hold mu, because they would delay uncommitted endpoints.
+	// state has its own lock.
 	mu     sync.RWMutex
 	state  *assemble.State
 	config assemble.Config
-	// fleets whose last update failed: their next one contains all resources
-	missedStep  map[string]bool
-	fleets      map[string]uint64    // fleet -> index of the last step that changed something for it
-	uncommitted map[store.Key]ahead  // endpoints that the store does not have yet
-	logged      map[store.Key]logged // last committed proposal of each key's endpoints since the start
-	from        uint64               // index of the last rebuild
-	drained     uint64               // index of the newest drain that the last rebuild has read
-	rebuilt     chan struct{}        // holds a token after a rebuild
-	cancel      func()
-	events      <-chan store.Event
+	// needsFullUpdate holds the fleets whose last update failed. Their next update contains all resources.
+	needsFullUpdate map[string]bool
+	lastChange      map[string]uint64               // by fleet, the index of the last step that changed the fleet
+	uncommitted     map[store.Key]uncommittedUpdate // endpoints that the store does not have yet
+	lastProposal    map[store.Key]proposalID        // by endpoints record, the last proposal committed since the start
+	rebuildIndex    uint64                          // index of the last rebuild
+	drainIndex      uint64                          // index of the newest drain that the last rebuild read
+	rebuilt         chan struct{}                   // signaled after a rebuild
+	cancel          func()
+	events          <-chan store.Event
 
-	// These change under both mu and advancing, so that those who only wait are not held up by a step.
-	advancing sync.Mutex
-	served    uint64        // index up to which every step has been handed to xds, for the clusters that are loaded
-	loaded    bool          // all clusters are loaded
-	advanced  chan struct{} // closed when these change
+	// The fields below change only while both mu and progressMu are held. Waiters take only progressMu, so a step does
+	// not block them.
+	progressMu      sync.Mutex
+	servedIndex     uint64        // index up to which all steps for loaded clusters have been handed to xds
+	allLoaded       bool          // all clusters are loaded
+	progressChanged chan struct{} // closed and replaced when servedIndex or allLoaded changes
 }
 
-// rebuild assembles all loaded clusters from the store. That takes seconds, during which the old state is served, with
-// the endpoints that are sent ahead of the log.
+// rebuild reassembles all loaded clusters from the store. That takes seconds. Meanwhile, the old state is served,
+// together with any uncommitted endpoints.
 func (p *Pipeline) rebuild() error {
-	clusters := CompleteClusters(p.db) // read before the scan: a cluster that becomes complete later causes an event
-	p.unread = unread{changed: true}
-	p.loading.restart()
+	// Read this before the scan: a cluster that becomes complete later causes an event.
+	clusters := CompleteClusters(p.db)
+	p.unreadCerts = unreadCerts{changed: true}
+	p.loadQueue.restart()
 	var records []store.Change
 	index, err := p.db.Snapshot(func(c store.Change) error {
-		if p.loading.takes(c.Key, c.Index) {
+		if p.loadQueue.admitChange(c.Key, c.Index) {
 			records = append(records, c)
 		}
-		if p.check == nil {
+		if p.checkRecord == nil {
 			return nil
 		}
-		return p.check(c.Record)
+		return p.checkRecord(c.Record)
 	})
 	if err != nil {
 		return fmt.Errorf("reading the route store: %w", err)
@@ -93,71 +95,71 @@ func (p *Pipeline) rebuild() error {
 	delta := state.Apply(changes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	old := p.fleets
-	p.state, p.fleets, p.missedStep, p.from = state, map[string]uint64{}, map[string]bool{}, index
-	p.drained = drained
-	if len(p.uncommitted) > 0 { // they may be older or newer than the snapshot
-		loop.Notify(p.confirming.doubted)
+	old := p.lastChange
+	p.state, p.lastChange, p.needsFullUpdate, p.rebuildIndex = state, map[string]uint64{}, map[string]bool{}, index
+	p.drainIndex = drained
+	if len(p.uncommitted) > 0 { // They may be older or newer than the snapshot.
+		loop.Notify(p.confirmState.recheck)
 	}
-	p.publish(span{first: index}, delta)
+	p.publish(logSpan{first: index}, delta)
 	for fleet := range old {
-		if _, still := p.fleets[fleet]; !still {
+		if _, still := p.lastChange[fleet]; !still {
 			p.server.Apply([]xds.Update{{Fleet: fleet, Index: index, Deleted: true}})
 		}
 	}
-	p.finish(clusters...)
+	p.markComplete(clusters...)
 	p.markServed(index)
 	loop.Notify(p.rebuilt)
 	return nil
 }
 
-// markServed records that everything up to an index is served. It comes last in a step, because Await returns at once,
-// and does not wait for mu. The caller holds mu.
+// markServed records that everything up to index is served. It must come last in a step, because Await then returns at
+// once, without waiting for mu. The caller holds mu.
 func (p *Pipeline) markServed(index uint64) {
-	p.advancing.Lock()
-	defer p.advancing.Unlock()
-	p.served, p.loaded = index, len(p.loading.pending) == 0
-	close(p.advanced)
-	p.advanced = make(chan struct{})
+	p.progressMu.Lock()
+	defer p.progressMu.Unlock()
+	p.servedIndex, p.allLoaded = index, len(p.loadQueue.pending) == 0
+	close(p.progressChanged)
+	p.progressChanged = make(chan struct{})
 }
 
-func (p *Pipeline) progressNow() (served uint64, loaded bool, advanced <-chan struct{}) {
-	p.advancing.Lock()
-	defer p.advancing.Unlock()
-	return p.served, p.loaded, p.advanced
+func (p *Pipeline) currentProgress() (served uint64, loaded bool, advanced <-chan struct{}) {
+	p.progressMu.Lock()
+	defer p.progressMu.Unlock()
+	return p.servedIndex, p.allLoaded, p.progressChanged
 }
 
-// servedForAge implements standing.Monitor.Served. Steps wait while a large cluster is loaded, which does not
-// make the replica older.
-func (p *Pipeline) servedForAge() uint64 {
-	if p.loading.stalls.Load() {
+// indexForMonitor implements standing.Monitor.Served. Steps wait while a large cluster is loaded, and that wait must
+// not count as lag, so indexForMonitor then returns the store's applied index.
+func (p *Pipeline) indexForMonitor() uint64 {
+	if p.loadQueue.inLongStep.Load() {
 		return p.db.Applied()
 	}
-	served, _, _ := p.progressNow()
+	served, _, _ := p.currentProgress()
 	return served
 }
 
-// ServedIndex returns the index up to which everything is served, which is 0 until all clusters are loaded.
+// ServedIndex returns the index up to which everything is served. It returns 0 until all clusters are loaded.
 func (p *Pipeline) ServedIndex() uint64 {
-	if served, loaded, _ := p.progressNow(); loaded {
+	if served, loaded, _ := p.currentProgress(); loaded {
 		return served
 	}
 	return 0
 }
 
-// NextStep returns a channel that is closed when a further index is served.
+// NextStep returns a channel that is closed when the served index next advances.
 func (p *Pipeline) NextStep() <-chan struct{} {
-	_, _, advanced := p.progressNow()
+	_, _, advanced := p.currentProgress()
 	return advanced
 }
 
-// Await waits until all clusters are served up to an index, which happens after the store has applied it. After a
-// start, that takes until the last cluster is loaded: proxies and the tasks of one cluster use AwaitCluster.
+// Await waits until all clusters are served up to index, which happens after the store has applied that index. After a
+// start, Await blocks until the last cluster is loaded, so proxies and single-cluster tasks use AwaitCluster instead.
 func (p *Pipeline) Await(ctx context.Context, index uint64) error { return p.await(ctx, index, true) }
 
 func (p *Pipeline) await(ctx context.Context, index uint64, all bool) error {
 	for {
-		served, loaded, moved := p.progressNow()
+		served, loaded, moved := p.currentProgress()
 		if served >= index && (loaded || !all) {
 			return nil
 		}
@@ -172,19 +174,19 @@ func (p *Pipeline) await(ctx context.Context, index uint64, all bool) error {
 	}
 }
 
-// Run loads the clusters that Load has not, and applies every committed step until ctx is done.
+// Run loads the clusters that are not loaded yet, and serves committed changes until ctx is done.
 func (p *Pipeline) Run(ctx context.Context) error {
 	defer p.cancel()
 	var work sync.WaitGroup
 	defer work.Wait()
 	asking, stop := context.WithCancel(ctx)
 	defer stop()
-	if p.standing != nil {
-		check := func(ctx context.Context) { p.standing.Run(ctx, p.server.HandOver) }
+	if p.monitor != nil {
+		check := func(ctx context.Context) { p.monitor.Run(ctx, p.server.HandOver) }
 		work.Go(func() { contain.Keep(asking, p.log, "checking that this replica is current", check) })
 	}
-	if p.confirming.call != nil {
-		work.Go(func() { contain.Keep(asking, p.log, "resolving doubts about endpoints", p.resolveDoubts) })
+	if p.confirmState.callOwner != nil {
+		work.Go(func() { contain.Keep(asking, p.log, "resolving doubts about endpoints", p.recheckUncommitted) })
 		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClusters) })
 	}
 	for {
@@ -196,9 +198,10 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// advance serves the events that are waiting, and loads a part of a cluster. If all are loaded, it waits for an event.
+// advance serves the queued events, and then does one step of loading a cluster. If all clusters are loaded, it waits
+// for an event.
 func (p *Pipeline) advance(ctx context.Context) error {
-	if len(p.loading.pending) == 0 || len(p.events) > 0 {
+	if len(p.loadQueue.pending) == 0 || len(p.events) > 0 {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -206,21 +209,21 @@ func (p *Pipeline) advance(ctx context.Context) error {
 			if !ok {
 				return errStoreClosed
 			}
-			if err := p.step(p.waiting(e)...); err != nil {
+			if err := p.step(p.takeQueuedEvents(e)...); err != nil {
 				return err
 			}
 		}
 	}
-	if c, u := p.loading.next(); c != nil {
-		return contain.Call(p.log, "loading a member cluster", func() error { return p.load(ctx, c, u.atOnce()) })
+	if c, u := p.loadQueue.next(); c != nil {
+		return contain.Call(p.log, "loading a member cluster", func() error { return p.loadStep(ctx, c, u.batchSize()) })
 	}
 	return nil
 }
 
-// change converts a stored record to the input of assembly. For a deletion, the caller holds mu.
-func (p *Pipeline) change(c store.Change) assemble.Change {
+// convertChange converts a stored record to assembly input. For a deletion, the caller holds mu.
+func (p *Pipeline) convertChange(c store.Change) assemble.Change {
 	p.dropDeleted(c)
-	p.unread.note(c)
+	p.unreadCerts.observe(c)
 	out, r := assemble.Change{Key: c.Key}, c.Record
 	if r == nil || record.IsPlaceholder(r.Cur.Payload) {
 		return out
@@ -240,7 +243,7 @@ func (p *Pipeline) change(c store.Change) assemble.Change {
 }
 
 // publish passes the changes of a step to xds. The caller holds mu.
-func (p *Pipeline) publish(at span, d assemble.Delta) {
+func (p *Pipeline) publish(at logSpan, d assemble.Delta) {
 	for _, u := range d.Unusable {
 		p.log.Error("a record was set aside, since it makes Fleetgate fail; everything else is served. Change its "+
 			"object, and report this", "record", u.Key, "panic", u.Reason)
@@ -251,54 +254,54 @@ func (p *Pipeline) publish(at span, d assemble.Delta) {
 	}
 	for _, f := range d.Fleets {
 		index := at.indexOf(f)
-		p.fleets[f.Fleet] = index
-		p.complete.withhold(f.Fleet, f.Withheld)
+		p.lastChange[f.Fleet] = index
+		p.completeness.setWithheld(f.Fleet, f.Withheld)
 		if f.Withheld {
 			continue
 		}
 		if f.Gone {
-			delete(p.fleets, f.Fleet)
+			delete(p.lastChange, f.Fleet)
 		}
 		p.updateFleet(at.first, index, f)
 	}
-	if p.unread.changed {
-		p.complete.awaitCertificates(p.unread.fleets())
-		p.unread.changed = false
+	if p.unreadCerts.changed {
+		p.completeness.setAwaitingCerts(p.unreadCerts.waitingFleets())
+		p.unreadCerts.changed = false
 	}
-	if p.touch != nil {
-		contain.Do(p.log, "marking statuses", func() { p.touch(d.Status) })
+	if p.touchStatus != nil {
+		contain.Do(p.log, "marking statuses", func() { p.touchStatus(d.Status) })
 	}
-	if p.selects != nil {
-		contain.Do(p.log, "marking XBackends", func() { p.selects(d.Selections) })
+	if p.touchBackends != nil {
+		contain.Do(p.log, "marking XBackends", func() { p.touchBackends(d.Selections) })
 	}
-	if p.changed != nil {
-		contain.Do(p.log, "observing a change", func() { p.changed(d) })
+	if p.onDelta != nil {
+		contain.Do(p.log, "observing a change", func() { p.onDelta(d) })
 	}
 }
 
 // updateFleet passes the changes of one fleet to xds. The caller holds mu.
 func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
-	if p.missedStep[f.Fleet] && !f.Gone {
+	if p.needsFullUpdate[f.Fleet] && !f.Gone {
 		f.Whole, f.Resources = true, p.state.Resources(f.Fleet)
 	}
-	done := p.guard(f.Fleet, func() {
+	done := p.recoverForFleet(f.Fleet, func() {
 		u := xds.Update{Fleet: f.Fleet, First: first, Index: index, Deleted: f.Gone, Full: f.Whole}
 		for _, r := range f.Resources {
-			if r, ok := p.unseal(p.newest(f.Fleet, r)); ok {
+			if r, ok := p.unseal(p.withUncommitted(f.Fleet, r)); ok {
 				u.Resources = append(u.Resources, r)
 			}
 		}
 		p.server.Apply([]xds.Update{u})
 	})
-	delete(p.missedStep, f.Fleet)
+	delete(p.needsFullUpdate, f.Fleet)
 	if !done {
-		p.missedStep[f.Fleet] = true
+		p.needsFullUpdate[f.Fleet] = true
 	}
 }
 
-// guard runs f for one fleet, and recovers from a panic, so that only this fleet is affected: its proxies keep their
-// configuration. It reports whether f returned without a panic.
-func (p *Pipeline) guard(fleet string, f func()) (done bool) {
+// recoverForFleet runs f for one fleet and recovers from a panic. A panic then affects only that fleet, whose proxies
+// keep their configuration. recoverForFleet reports whether f returned normally.
+func (p *Pipeline) recoverForFleet(fleet string, f func()) (done bool) {
 	defer func() {
 		if crash := recover(); crash != nil {
 			p.log.Error("a change was not sent to the proxies of a fleet; they receive it with the next one, and "+
@@ -310,21 +313,22 @@ func (p *Pipeline) guard(fleet string, f func()) (done bool) {
 	return true
 }
 
-// SetAside returns the records whose newest content this replica cannot use.
-func (p *Pipeline) SetAside() []assemble.Unusable {
+// UnusableRecords returns the records whose newest content this replica cannot use.
+func (p *Pipeline) UnusableRecords() []assemble.Unusable {
 	return p.Assembled().SetAside()
 }
 
-// Assembled returns the state that proxies are served from. After a start, it lacks clusters: ask about one only after
-// AwaitCluster or if IsComplete holds, and about all only after Await.
+// Assembled returns the state that proxies are served from. After a start, the state lacks the clusters that are still
+// loading. Query one cluster only after AwaitCluster, or if IsComplete returns true. Query all clusters only after
+// Await.
 func (p *Pipeline) Assembled() *assemble.State {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.state
 }
 
-// trial returns a resource as it would be if some records were pinned.
-func (p *Pipeline) trial(fleet string, t resource.Type, name string,
+// trialResource returns a resource as it would be if the records in refuse were pinned to earlier versions.
+func (p *Pipeline) trialResource(fleet string, t resource.Type, name string,
 	refuse map[string]string) (resource.Resource, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -351,7 +355,7 @@ func (p *Pipeline) unseal(r resource.Resource) (resource.Resource, bool) {
 	if !r.Sealed {
 		return r, true
 	}
-	plain, err := p.open(slices.Concat(r.Bytes...), secretContext(r.Name))
+	plain, err := p.decrypt(slices.Concat(r.Bytes...), secretContext(r.Name))
 	if err != nil {
 		p.log.Error("a sealed secret cannot be opened: its listener is not served. Give this replica the seal key "+
 			"of its group", "secret", r.Name, "err", err)
@@ -378,7 +382,7 @@ func (p *Pipeline) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
 	return p.Assembled().GatewayStatus(k)
 }
 
-// Infrastructure returns what a Gateway requires of its fleet.
+// Infrastructure returns a Gateway's requirements for its fleet.
 func (p *Pipeline) Infrastructure(k record.Key) (assemble.Infrastructure, bool) {
 	return p.Assembled().Infrastructure(k)
 }
@@ -398,15 +402,16 @@ func (p *Pipeline) Route(k record.Key) (assemble.RouteStatus, bool) {
 	return p.Assembled().RouteStatus(k)
 }
 
-// Due returns the index that a fleet must have ACKed for everything up to index to be live. There is nothing to ACK
-// beyond the fleet's last change. It waits for the step in progress, whose index the caller may have read from state.
+// Due returns the index that a fleet must have ACKed for everything up to index to be live. The result is never higher
+// than the index of the fleet's last change, once its cluster is loaded. Due waits for the step in progress, because
+// the caller may have read that step's index from the assembled state.
 func (p *Pipeline) Due(fleet string, index uint64) uint64 {
-	if cluster, _, _ := record.SplitName(fleet); p.loading.isPending(cluster) {
+	if cluster, _, _ := record.SplitName(fleet); p.loadQueue.isPending(cluster) {
 		return index
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return min(index, p.fleets[fleet])
+	return min(index, p.lastChange[fleet])
 }
 
 // Policy returns the committed state that a backend policy's status is computed from.
@@ -424,18 +429,18 @@ func (p *Pipeline) Exports() []record.Key {
 	return p.Assembled().Exports()
 }
 
-// Objects returns all records whose objects have a status, the one that changed last first.
+// Objects returns the keys of all records whose objects have a status, most recently changed first.
 func (p *Pipeline) Objects() []record.Key {
 	return p.Assembled().NewestObjects()
 }
 
-// ObjectsIn returns the records of one member cluster whose objects have a status, in no order.
+// ObjectsIn is like Objects for one member cluster, but the result is unordered.
 func (p *Pipeline) ObjectsIn(cluster string) []record.Key {
 	return p.Assembled().ObjectsIn(cluster)
 }
 
-// Attached returns the records of ListenerSets and policies, which have a status because of a Gateway.
-func (p *Pipeline) Attached() []record.Key {
+// AttachedObjects returns the keys of all ListenerSets and policies. Their statuses depend on a Gateway.
+func (p *Pipeline) AttachedObjects() []record.Key {
 	return p.Assembled().SortedKeys(record.KindListenerSet, record.KindPolicy)
 }
 
@@ -454,7 +459,7 @@ func (p *Pipeline) Routes() []record.Key {
 	return p.Assembled().SortedKeys(record.KindRoute)
 }
 
-// Clusters returns the member clusters that have a record.
+// Clusters returns the member clusters that have at least one record.
 func (p *Pipeline) Clusters() []string {
 	return p.Assembled().Clusters()
 }
@@ -463,14 +468,14 @@ func (p *Pipeline) Clusters() []string {
 func (p *Pipeline) LastRebuild() uint64 {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return p.from
+	return p.rebuildIndex
 }
 
 // FleetNames returns the names of all fleets.
 func (p *Pipeline) FleetNames() []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	return slices.Collect(maps.Keys(p.fleets))
+	return slices.Collect(maps.Keys(p.lastChange))
 }
 
 // CrossesClusters reports whether a fleet has a certificate for traffic between clusters.
@@ -479,7 +484,7 @@ func (p *Pipeline) CrossesClusters(fleet string) bool {
 	return ok
 }
 
-// Preview returns why requests would fail if a content of a route were served now.
+// Preview returns the reasons why requests would fail if the version c of a route were served now.
 func (p *Pipeline) Preview(key record.Key, c store.Content) []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

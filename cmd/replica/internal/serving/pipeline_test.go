@@ -19,9 +19,9 @@ import (
 )
 
 // newPipeline returns a pipeline over the committed store. The test takes its steps one by one.
-func newPipeline(t *testing.T, c *replicatest.Committed) *Pipeline {
+func newPipeline(t *testing.T, c *replicatest.Store) *Pipeline {
 	t.Helper()
-	p := &Pipeline{db: c.DB, log: slog.New(slog.DiscardHandler), check: func(*store.Record) error { return nil },
+	p := &Pipeline{db: c.DB, log: slog.New(slog.DiscardHandler), checkRecord: func(*store.Record) error { return nil },
 		config: assemble.Config{ControllerNames: []string{replicatest.Controller}},
 		server: xds.New(xds.Config{Gate: true, Identify: replicatest.Identify})}
 	if err := p.prepare(nil); err != nil {
@@ -48,7 +48,7 @@ func take(t *testing.T, p *Pipeline) {
 func TestSnapshotTakesAwayWhatItLacks(t *testing.T) {
 	behind, ahead := replicatest.NewCommitted(t), replicatest.NewCommitted(t)
 	p := newPipeline(t, behind)
-	next := replicatest.Listens(t, p.server)
+	next := replicatest.WatchListeners(t, p.server)
 	behind.Put(replicatest.GatewayWith("8080", "9090"))
 	take(t, p)
 	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080", "dev/default/gw/9090"}) {
@@ -135,7 +135,7 @@ func TestPinShowsTheRecordOfItsTime(t *testing.T) {
 func TestPanicCostsOneFleetOneStep(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
-	next := replicatest.Listens(t, p.server)
+	next := replicatest.WatchListeners(t, p.server)
 	c.Put(replicatest.GatewayWith("8080"))
 	take(t, p)
 	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080"}) {
@@ -153,7 +153,7 @@ func TestPanicCostsOneFleetOneStep(t *testing.T) {
 	gateway.Listeners = append(gateway.Listeners, record.Listener{Name: "https", Port: 8443, Protocol: "HTTPS",
 		Allowed: record.Allowed{From: "Same"},
 		Secrets: []string{"dev/default/cert"}, SecretKeys: []record.Key{cert}})
-	listening := replicatest.Encoded(t, gateway)
+	listening := replicatest.EncodeContent(t, gateway)
 	listening.Refs = []store.Key{cert}
 	var route []store.Op // changes no listener
 	other := replicatest.NewCommitted(t)
@@ -166,12 +166,12 @@ func TestPanicCostsOneFleetOneStep(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	p.open = func([]byte, []byte) ([]byte, error) { panic("a bug") }
-	c.Propose(store.Op{Key: cert, Content: replicatest.Encoded(t,
+	p.decrypt = func([]byte, []byte) ([]byte, error) { panic("a bug") }
+	c.Propose(store.Op{Key: cert, Content: replicatest.EncodeContent(t,
 		record.Secret{Name: "dev/default/cert", Version: "1", Sealed: []byte("x")})},
 		store.Op{Key: stored[0].Key, Content: listening})
 	take(t, p)
-	p.open = func(sealed, _ []byte) ([]byte, error) { return sealed, nil }
+	p.decrypt = func(sealed, _ []byte) ([]byte, error) { return sealed, nil }
 	c.Propose(route...)
 	take(t, p)
 	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8443"}) {
@@ -189,7 +189,7 @@ func TestUnreadableRecordIsSetAside(t *testing.T) {
 	key := store.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/web"}
 	c.Propose(store.Op{Key: key, Content: &store.Content{Payload: []byte{0xff}}})
 	take(t, p)
-	if aside := p.SetAside(); len(aside) != 1 || aside[0].Key != key {
+	if aside := p.UnusableRecords(); len(aside) != 1 || aside[0].Key != key {
 		t.Errorf("set aside: %+v", aside)
 	}
 	if !strings.Contains(log.String(), "HTTPRoute/web") {
@@ -197,7 +197,7 @@ func TestUnreadableRecordIsSetAside(t *testing.T) {
 	}
 	c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
 	take(t, p)
-	if problems := p.SetAside(); len(problems) > 0 {
+	if problems := p.UnusableRecords(); len(problems) > 0 {
 		t.Errorf("after the object was saved again: %v", problems)
 	}
 }
@@ -207,10 +207,10 @@ func TestUnreadableRecordIsSetAside(t *testing.T) {
 func TestPanicOfAnObserverCostsNothing(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
-	p.touch, p.selects = func([]record.Key) { panic("injected") }, func([]record.Key) { panic("injected") }
-	p.changed = func(assemble.Delta) { panic("injected") }
-	p.stepped = func([]store.Event, time.Time, map[string]uint64) { panic("injected") }
-	next, state := replicatest.Listens(t, p.server), p.Assembled()
+	p.touchStatus, p.touchBackends = func([]record.Key) { panic("injected") }, func([]record.Key) { panic("injected") }
+	p.onDelta = func(assemble.Delta) { panic("injected") }
+	p.onStep = func([]store.Event, time.Time, map[string]uint64) { panic("injected") }
+	next, state := replicatest.WatchListeners(t, p.server), p.Assembled()
 	c.Put(replicatest.GatewayWith("8080"))
 	take(t, p)
 	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080"}) || p.Assembled() != state {
@@ -221,9 +221,9 @@ func TestPanicOfAnObserverCostsNothing(t *testing.T) {
 func TestStepThatPanicsIsServedFromTheStore(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
-	next := replicatest.Listens(t, p.server)
+	next := replicatest.WatchListeners(t, p.server)
 	c.Put(replicatest.GatewayWith("8080"))
-	p.fleets = nil // the step writes to it
+	p.lastChange = nil // the step writes to it
 	take(t, p)
 	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080"}) {
 		t.Errorf("served %v", got)

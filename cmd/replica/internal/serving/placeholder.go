@@ -7,17 +7,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// unread finds the Gateways whose certificates could not be read when their cluster was first compiled (see
-// record.Placeholder). Their proxies may still have these certificates from an earlier group, and must keep them. So
-// these fleets stay incomplete, while the rest of the cluster is served.
-type unread struct {
-	certificates map[store.Key]bool        // placeholders of secrets and CA certificates
+// unreadCerts finds the Gateways whose certificates could not be read when their cluster was first compiled (see
+// record.Placeholder). Their proxies may still have those certificates from an earlier group, and must keep them. The
+// fleets of these Gateways therefore stay incomplete, while the rest of the cluster is served.
+type unreadCerts struct {
+	certificates map[store.Key]bool        // secrets and CA certificates that are only placeholders
 	gateways     map[store.Key][]store.Key // the records that each Gateway refers to
 	changed      bool
 }
 
-// note records a change of the store.
-func (u *unread) note(c store.Change) {
+// observe updates u with a change from the store.
+func (u *unreadCerts) observe(c store.Change) {
 	if u.gateways == nil {
 		u.certificates, u.gateways = map[store.Key]bool{}, map[store.Key][]store.Key{}
 	}
@@ -36,8 +36,8 @@ func (u *unread) note(c store.Change) {
 	u.changed = true
 }
 
-// fleets returns the fleets that wait for a certificate.
-func (u *unread) fleets() (out []string) {
+// waitingFleets returns the fleets that wait for a certificate.
+func (u *unreadCerts) waitingFleets() (out []string) {
 	if len(u.certificates) == 0 {
 		return nil
 	}
@@ -49,21 +49,21 @@ func (u *unread) fleets() (out []string) {
 	return out
 }
 
-// awaitCertificates records which fleets wait for a certificate, and releases all others.
-func (c *completeness) awaitCertificates(fleets []string) {
+// setAwaitingCerts records which fleets wait for a certificate, and unblocks the fleets that no longer wait.
+func (c *completeness) setAwaitingCerts(fleets []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := map[string]chan struct{}{}
 	for _, fleet := range fleets {
-		next[fleet] = c.uncertified[fleet]
+		next[fleet] = c.awaitingCerts[fleet]
 		if next[fleet] == nil {
 			next[fleet] = make(chan struct{})
 		}
 	}
-	for fleet, waiting := range c.uncertified {
+	for fleet, waiting := range c.awaitingCerts {
 		if next[fleet] == nil {
 			close(waiting)
 		}
 	}
-	c.uncertified = next
+	c.awaitingCerts = next
 }

@@ -22,16 +22,16 @@ func TestUnreadCertificateHoldsUpOnlyItsGateway(t *testing.T) {
 		store.Op{Key: gatewayKey(replicatest.Cluster, "default", "secure"),
 			Content: new(record.NewContent(gateway.Cur.Payload, []store.Key{secret}))})
 	take(t, p)
-	c.Swept()
+	c.FinishSweep()
 	take(t, p)
-	<-p.completeFleet("dev/default/gw")
-	secure := p.completeFleet("dev/default/secure")
+	<-p.fleetCompleted("dev/default/gw")
+	secure := p.fleetCompleted("dev/default/secure")
 	select {
 	case <-secure:
 		t.Error("the fleet counts as complete, so its proxies would lose their certificate")
 	default:
 	}
-	c.Propose(store.Op{Key: secret, Content: replicatest.Encoded(t, record.Secret{Problem: &record.Problem{}})})
+	c.Propose(store.Op{Key: secret, Content: replicatest.EncodeContent(t, record.Secret{Problem: &record.Problem{}})})
 	take(t, p)
 	<-secure
 }

@@ -7,19 +7,21 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// referWith returns xds.Config.Refer. Proxies that start at the same time share one check.
-func (p *Pipeline) referWith(m *standing.Monitor) func(context.Context) xds.Referral {
-	checks := newRounds(0, func(ctx context.Context) *standing.Standing {
+// referralFunc returns the function for xds.Config.Refer, which decides whether to redirect a starting proxy to another
+// replica. Proxies that start at the same time share one health check.
+func (p *Pipeline) referralFunc(m *standing.Monitor) func(context.Context) xds.Referral {
+	checks := newSharedCall(0, func(ctx context.Context) *standing.Health {
 		if s := m.Check(ctx); ctx.Err() == nil {
 			return &s
 		}
-		return nil // the proxy that began this round has left
+		return nil // The proxy that started this check has disconnected.
 	})
 	return func(ctx context.Context) xds.Referral {
 		for ctx.Err() == nil {
-			s, _ := checks.next(ctx)
-			// A replica that is not current may still be loading, and has nothing newer than what it loads.
-			if s != nil && (s.Trouble != nil || p.AwaitCluster(ctx, "", p.db.Applied()) == nil) {
+			s, _ := checks.do(ctx)
+			// A replica that is not up to date may still be loading. Do not wait for it: it has nothing newer than the
+			// state that it loads.
+			if s != nil && (s.Problem != nil || p.AwaitCluster(ctx, "", p.db.Applied()) == nil) {
 				return s.Referral
 			}
 		}

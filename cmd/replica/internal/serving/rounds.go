@@ -8,55 +8,55 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// rounds lets many callers share the answer to a question, because thousands of proxies may reconnect at once. Each
-// gets an answer that was asked for after its call began.
-type rounds[T any] struct {
-	ask      func(context.Context) T
-	interval time.Duration // minimum between the beginnings of two rounds
-	begun    atomic.Uint64
+// sharedCall lets concurrent callers share the result of one call, because thousands of proxies may reconnect at once.
+// Unlike with singleflight, a caller gets only the result of a round that started after the caller arrived.
+type sharedCall[T any] struct {
+	call       func(context.Context) T
+	interval   time.Duration // minimum time between the starts of two rounds
+	roundCount atomic.Uint64
 
-	turn  chan struct{} // holds a token during a round, and guards the fields below
-	began time.Time
-	last  T
+	lock       chan struct{} // holds a token during a round, and guards the fields below
+	lastStart  time.Time
+	lastResult T
 }
 
-func newRounds[T any](interval time.Duration, ask func(context.Context) T) *rounds[T] {
-	return &rounds[T]{ask: ask, interval: interval, turn: make(chan struct{}, 1)}
+func newSharedCall[T any](interval time.Duration, ask func(context.Context) T) *sharedCall[T] {
+	return &sharedCall[T]{call: ask, interval: interval, lock: make(chan struct{}, 1)}
 }
 
-// next returns the answer of a round that begins after the call. ok is false if ctx ends first.
-func (r *rounds[T]) next(ctx context.Context) (answer T, ok bool) {
-	before := r.begun.Load()
+// do returns the result of a round that starts after do is called. ok is false if ctx ends first.
+func (r *sharedCall[T]) do(ctx context.Context) (answer T, ok bool) {
+	before := r.roundCount.Load()
 	select {
-	case r.turn <- struct{}{}:
-		defer func() { <-r.turn }()
+	case r.lock <- struct{}{}:
+		defer func() { <-r.lock }()
 	case <-ctx.Done():
 		return answer, false
 	}
-	if r.begun.Load() > before {
-		return r.last, true
+	if r.roundCount.Load() > before {
+		return r.lastResult, true
 	}
-	if !loop.Pause(ctx, r.interval-time.Since(r.began)) {
+	if !loop.Pause(ctx, r.interval-time.Since(r.lastStart)) {
 		return answer, false
 	}
-	r.begun.Add(1)
-	r.began = time.Now()
-	r.last = r.ask(ctx)
-	return r.last, true
+	r.roundCount.Add(1)
+	r.lastStart = time.Now()
+	r.lastResult = r.call(ctx)
+	return r.lastResult, true
 }
 
 // catchUpTimeout limits one attempt to catch up, so that a lost answer does not hold up all proxies.
 const catchUpTimeout = 10 * time.Second
 
-// inRounds returns a function like xds.Config.WaitCaughtUp whose callers share their questions to the leader.
-func inRounds(caughtUp func(context.Context, string) error) func(context.Context, string) error {
-	r := newRounds(0, func(ctx context.Context) error {
+// shareCatchUp wraps an xds.Config.WaitCaughtUp function, so that concurrent callers share one request to the leader.
+func shareCatchUp(caughtUp func(context.Context, string) error) func(context.Context, string) error {
+	r := newSharedCall(0, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
 		return caughtUp(ctx, "")
 	})
 	return func(ctx context.Context, _ string) error {
-		if err, ok := r.next(ctx); ok {
+		if err, ok := r.do(ctx); ok {
 			return err
 		}
 		return ctx.Err()

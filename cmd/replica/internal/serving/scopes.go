@@ -2,9 +2,9 @@ package serving
 
 import "sync"
 
-// An Envoy drains the connections of a listener whose routes are joined again. So a replica serves scoped routes for as
-// long as one of its proxies has them, however small the Gateway has become. Nothing of that is stored: a proxy that
-// reconnects shows its form to the next replica.
+// Envoy drains a listener's connections when the listener switches from scoped routes back to a single route
+// configuration. A replica therefore keeps serving scoped routes as long as one of its proxies uses them, however small
+// the Gateway has become. This state is not stored: a reconnecting proxy tells the next replica which form it uses.
 
 // scopeUsers counts, by fleet, the streams whose proxies have scoped routes.
 type scopeUsers struct {
@@ -32,21 +32,22 @@ func (u *scopeUsers) add(fleet string, more int) {
 
 // keepScopes implements xds.Config.KeepScopes.
 func (p *Pipeline) keepScopes(fleet string) (release func()) {
-	p.scopes.add(fleet, 1)
-	p.reform(fleet)
+	p.scopeUsers.add(fleet, 1)
+	p.updateRouteForms(fleet)
 	return func() {
-		p.scopes.add(fleet, -1)
-		if !p.scopes.has(fleet) {
-			p.reform(fleet)
+		p.scopeUsers.add(fleet, -1)
+		if !p.scopeUsers.has(fleet) {
+			p.updateRouteForms(fleet)
 		}
 	}
 }
 
-// reform serves a fleet in the forms that its proxies need. No record has changed, so the fleet keeps its index.
-func (p *Pipeline) reform(fleet string) {
+// updateRouteForms serves a fleet's listeners with or without scoped routes, as its proxies need. No record has
+// changed, so the fleet keeps its index.
+func (p *Pipeline) updateRouteForms(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d := p.state.Reform(fleet); len(d.Fleets) > 0 {
-		p.publish(span{first: p.fleets[fleet]}, d)
+		p.publish(logSpan{first: p.lastChange[fleet]}, d)
 	}
 }

@@ -1,5 +1,6 @@
 // Package serving turns the committed records of a store into xDS resources, and serves them to proxies. It needs no
-// leader, no quorum and no Kubernetes API, so a replica serves from its own disk before it has reached any other.
+// leader, no quorum and no Kubernetes API, so a replica serves from its own disk before it has reached any other
+// replica.
 package serving
 
 import (
@@ -17,43 +18,47 @@ import (
 // Config is the configuration of a Pipeline.
 type Config struct {
 	Store    *store.Store
-	XDS      xds.Config // without Trial, Complete, Confirm, Refer and KeepScopes
+	XDS      xds.Config // New sets Trial, Complete, Loaded, Confirm, Refer and KeepScopes
 	Assembly assemble.Config
 	Logger   *slog.Logger
 	// Open decrypts a sealed secret.
 	Open func(sealed, additional []byte) ([]byte, error)
-	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
+	// AskOwner sends OwnerCall to a replica of the group, which may be this replica. It is nil if this replica is not
+	// in a group.
 	AskOwner func(ctx context.Context, replica string, body []byte) ([]byte, error)
-	// Heard returns the last time at which the changes of a member cluster are known to have reached this replica. It
-	// tries to make sure of that anew until ctx ends. nil = they always do.
+	// Heard returns the last time at which a member cluster's changes are known to have reached this replica. It first
+	// probes the cluster, and waits for the result until ctx ends. Nil means that changes always arrive.
 	Heard func(ctx context.Context, cluster string) time.Time
 
-	// The rest may be nil. Touch, Selects and Changed are called during a step, so they must not call the pipeline.
-	Standing *standing.Monitor // Run runs it; without it, no proxy is sent to another replica
+	// The remaining fields may be nil. Touch, Selects and Changed are called during a step, so they must not call the
+	// pipeline.
+	Standing *standing.Monitor // health monitor that Run starts; if nil, proxies are never redirected
 	Issuer   *Issuer
 	Check    func(*store.Record) error // returns an error if this replica must not start with a record
 	Touch    func(keys []record.Key)   // called with the records whose objects may need a new status
 	Selects  func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
 	Changed  func(assemble.Delta)      // called with the effects of each step
-	// Stepped is called at the end of a step too, with its events, the time at which it began, and the index that each
-	// fleet which it changed has to ACK.
+	// Stepped is called at the end of each step. It receives the step's events, its start time, and the index that each
+	// changed fleet must ACK.
 	Stepped func(events []store.Event, began time.Time, fleets map[string]uint64)
 }
 
-// New prepares to serve proxies from the records on disk. Nothing may be applied to the store meanwhile. records are
-// those that must pass Config.Check first.
+// New returns a Pipeline that serves proxies from the records on disk. Nothing may be applied to the store while New
+// runs. New fails unless all the given records pass Config.Check.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
-	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
-		changed: c.Changed, stepped: c.Stepped, log: c.Logger, config: c.Assembly, standing: c.Standing}
-	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.wantFleet
-	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopes.has
+	p := &Pipeline{db: c.Store, decrypt: c.Open, issuer: c.Issuer, checkRecord: c.Check, touchStatus: c.Touch,
+		touchBackends: c.Selects, onDelta: c.Changed, onStep: c.Stepped, log: c.Logger, config: c.Assembly,
+		monitor: c.Standing}
+	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trialResource, p.fleetCompleted, p.loadQueue.prioritizeFleet
+	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopeUsers.has
 	if c.XDS.WaitCaughtUp != nil {
-		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm
-		p.confirming.call, p.confirming.caughtUp, p.confirming.heard = c.AskOwner, c.XDS.WaitCaughtUp, c.Heard
+		c.XDS.WaitCaughtUp, c.XDS.Confirm = shareCatchUp(c.XDS.WaitCaughtUp), p.confirmFleet
+		p.confirmState.callOwner, p.confirmState.waitCaughtUp = c.AskOwner, c.XDS.WaitCaughtUp
+		p.confirmState.lastContact = c.Heard
 	}
 	if c.Standing != nil {
-		c.XDS.Refer = p.referWith(c.Standing)
-		c.Standing.Served = p.servedForAge
+		c.XDS.Refer = p.referralFunc(c.Standing)
+		c.Standing.Served = p.indexForMonitor
 	}
 	p.server = xds.New(c.XDS)
 	return p, p.prepare(records)

@@ -1,14 +1,15 @@
 package serving
 
-// Reaches returns the index up to which a proxy of a fleet has everything, if it has ACKed the given one. That is
-// further if the fleet has not changed since. Reaches never waits for a step in progress, and then returns acked.
-func (p *Pipeline) Reaches(fleet string, acked uint64) uint64 {
+// EffectiveIndex returns the index up to which a proxy is up to date, given that it has ACKed the index acked. The
+// result is higher than acked if the proxy's fleet has not changed since. If a step is in progress, EffectiveIndex
+// returns acked rather than wait.
+func (p *Pipeline) EffectiveIndex(fleet string, acked uint64) uint64 {
 	if !p.mu.TryRLock() {
 		return acked
 	}
 	defer p.mu.RUnlock()
-	if last, known := p.fleets[fleet]; known && p.loaded && acked >= last {
-		return max(acked, p.served)
+	if last, known := p.lastChange[fleet]; known && p.allLoaded && acked >= last {
+		return max(acked, p.servedIndex)
 	}
 	return acked
 }

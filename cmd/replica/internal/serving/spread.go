@@ -10,51 +10,52 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// A proxy stays with its replica, so one that has restarted or handed its proxies over would get none back. A replica
-// that has clearly more than its share therefore sends some away, and they connect to the next address. It cannot know
-// which replicas they reach. Unless a quarter of them stays away, it waits twice as long each time.
+// A proxy stays connected to its replica, so a replica that has restarted or handed over its proxies would get none
+// back. A replica with clearly more than its share therefore disconnects some proxies, and they connect to the next
+// address. The replica cannot know which other replicas the proxies can reach. It doubles its backoff after each
+// attempt, unless at least a quarter of the disconnected proxies stay away.
 
 // ProxyCountCall is the name of the call between replicas that HandleProxyCount answers.
 const ProxyCountCall = "proxy-count"
 
 const (
-	spreadInterval = 5 * time.Second
-	longestRespite = 720 // intervals
-	// A replica may have a fifth more than the mean, and spareProxies more than that.
-	spareProxies = 2
-	mostAtOnce   = 100 // proxies that one replica sends away in an interval
+	spreadInterval      = 5 * time.Second
+	maxBackoffIntervals = 720 // in units of spreadInterval
+	// proxySlack is how many proxies a replica may have beyond 120% of the mean.
+	proxySlack         = 2
+	maxShedPerInterval = 100 // maximum number of proxies that a replica disconnects per interval
 )
 
-// spreader decides how many proxies a replica sends away.
+// spreader decides how many proxies a replica disconnects to balance the load.
 type spreader struct {
-	sent    int // how many it last sent away, 0 = that has been judged
-	before  int // its count then
-	others  int // the number of replicas that took proxies then
-	respite int // intervals to wait after the next attempt that fails
-	wait    int // intervals left to wait
+	lastShed      int // proxies disconnected in the last attempt; 0 once its outcome is evaluated
+	countBefore   int // this replica's proxy count before that attempt
+	peerCount     int // number of other replicas that accepted proxies in the last interval
+	backoff       int // intervals of backoff after the last failed attempt; doubles each time
+	intervalsLeft int // intervals until the next attempt
 }
 
-// surplus returns how many proxies to send away now, given the counts of the other replicas that take proxies. It must
-// be called once in each interval.
+// surplus returns how many proxies to disconnect now, given the proxy counts of this replica and of the other replicas
+// that accept proxies. It must be called once in each interval.
 func (s *spreader) surplus(own int, others []int) int {
 	switch {
-	case len(others) > s.others || s.sent > 0 && own <= s.before-(s.sent+3)/4:
-		s.respite, s.wait = 0, 0
-	case s.sent > 0:
-		s.respite = min(max(2*s.respite, 2), longestRespite)
-		s.wait = s.respite
+	case len(others) > s.peerCount || s.lastShed > 0 && own <= s.countBefore-(s.lastShed+3)/4:
+		s.backoff, s.intervalsLeft = 0, 0
+	case s.lastShed > 0:
+		s.backoff = min(max(2*s.backoff, 2), maxBackoffIntervals)
+		s.intervalsLeft = s.backoff
 	}
-	s.sent, s.others, s.wait = 0, len(others), max(s.wait-1, 0)
+	s.lastShed, s.peerCount, s.intervalsLeft = 0, len(others), max(s.intervalsLeft-1, 0)
 	total := own
 	for _, n := range others {
 		total += n
 	}
 	mean := total / (len(others) + 1)
-	if s.wait > 0 || own <= mean+mean/5+spareProxies {
+	if s.intervalsLeft > 0 || own <= mean+mean/5+proxySlack {
 		return 0
 	}
-	s.before, s.sent = own, min(own-mean, mostAtOnce)
-	return s.sent
+	s.countBefore, s.lastShed = own, min(own-mean, maxShedPerInterval)
+	return s.lastShed
 }
 
 // Spread sends proxies to the other replicas of a group while this one has too many, until ctx is done.
@@ -62,7 +63,7 @@ func (p *Pipeline) Spread(ctx context.Context, g *group.Group) error {
 	var s spreader
 	loop.Every(ctx, spreadInterval, func() {
 		own := p.server.Stats().Streams
-		if own <= spareProxies || p.takesProxies() != nil {
+		if own <= proxySlack || p.checkAcceptsProxies() != nil {
 			return
 		}
 		if n := p.server.Shed(s.surplus(own, proxyCounts(ctx, g))); n > 0 {
@@ -72,7 +73,7 @@ func (p *Pipeline) Spread(ctx context.Context, g *group.Group) error {
 	return nil
 }
 
-// proxyCounts returns the numbers of proxies on the other replicas that take proxies.
+// proxyCounts returns the proxy count of each other replica that accepts proxies.
 func proxyCounts(ctx context.Context, g *group.Group) (counts []int) {
 	for _, m := range g.Members() {
 		if m.ID == g.ID() {
@@ -88,20 +89,20 @@ func proxyCounts(ctx context.Context, g *group.Group) (counts []int) {
 	return counts
 }
 
-// takesProxies returns an error unless this replica has loaded all clusters and is current.
-func (p *Pipeline) takesProxies() error {
+// checkAcceptsProxies returns an error unless this replica has loaded all clusters and is current.
+func (p *Pipeline) checkAcceptsProxies() error {
 	if p.ServedIndex() == 0 {
 		return errors.New("this replica is starting")
 	}
-	if p.standing == nil {
+	if p.monitor == nil {
 		return nil
 	}
-	return p.standing.Standing().Trouble
+	return p.monitor.Health().Problem
 }
 
 // HandleProxyCount answers ProxyCountCall.
 func (p *Pipeline) HandleProxyCount(context.Context, string, []byte) ([]byte, error) {
-	if err := p.takesProxies(); err != nil {
+	if err := p.checkAcceptsProxies(); err != nil {
 		return nil, err
 	}
 	return json.Marshal(p.server.Stats().Streams)

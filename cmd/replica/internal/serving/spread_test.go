@@ -32,7 +32,7 @@ func TestProxiesSpreadOutAndThenStay(t *testing.T) {
 		}
 		all, mean := make([]spreader, len(counts)), total/len(counts)
 		moved := spreadFor(r, all, counts, len(counts), 30)
-		if slices.Max(counts) > mean+mean/5+spareProxies || moved > 2*total {
+		if slices.Max(counts) > mean+mean/5+proxySlack || moved > 2*total {
 			t.Errorf("seed %d: %v after %d moves", seed, counts, moved)
 		}
 		if more := spreadFor(r, all, counts, len(counts), 100); more > 0 {

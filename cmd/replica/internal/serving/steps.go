@@ -10,19 +10,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A step assembles all events of the store that are waiting, as far as their order allows. During a burst, a Gateway is
-// therefore rebuilt and sent once for many log entries, and the longer a step takes, the more the next one includes.
+// A step assembles all queued store events together, as far as their order allows. During a burst, a Gateway is
+// therefore rebuilt and sent once for many log entries. The longer a step takes, the more events the next step
+// includes.
 
-// maxStep is the number of changes at which a step takes no further event. Endpoints that are sent ahead of the log
-// wait for the step in progress.
-const maxStep = 2048
+// maxStepChanges is the number of changes after which a step takes no more events. The limit exists because uncommitted
+// endpoints wait for the step in progress.
+const maxStepChanges = 2048
 
 // step serves events, in as few calls of State.Apply as possible.
 func (p *Pipeline) step(events ...store.Event) error {
 	for len(events) > 0 {
-		n := together(events)
-		// A step that has panicked may be half applied. If the store cannot be served either, the replica must stop,
-		// because it no longer knows what its proxies have.
+		n := batchLength(events)
+		// A step that has panicked may be half applied, so the state is rebuilt. If the rebuild fails too, the replica
+		// must stop, because it no longer knows which configuration its proxies have.
 		apply := func() error { return p.apply(events[:n]) }
 		if events[0].Reset || contain.Call(p.log, "serving a change", apply) != nil {
 			if err := contain.Call(p.log, "serving the store", p.rebuild); err != nil {
@@ -34,8 +35,8 @@ func (p *Pipeline) step(events ...store.Event) error {
 	return nil
 }
 
-// waiting returns an event and those that have arrived after it. It does not block.
-func (p *Pipeline) waiting(first store.Event) []store.Event {
+// takeQueuedEvents returns first, followed by the events that are already queued. It does not block.
+func (p *Pipeline) takeQueuedEvents(first store.Event) []store.Event {
 	events := []store.Event{first}
 	for range len(p.events) {
 		events = append(events, <-p.events)
@@ -43,18 +44,18 @@ func (p *Pipeline) waiting(first store.Event) []store.Event {
 	return events
 }
 
-// together returns how many events at the start of a list can be applied as one: at least one.
-func together(events []store.Event) int {
+// batchLength returns how many leading events can be applied as one batch. The result is at least 1.
+func batchLength(events []store.Event) int {
 	changes, endpoints := 0, map[store.Key]bool{}
 	for i, e := range events {
-		// A global policy may change any fleet, and span.indexOf could not tell which.
+		// A global policy may change any fleet, and logSpan.indexOf could not tell which fleets it changed.
 		if slices.ContainsFunc(e.Changes, isGlobal) {
 			return max(i, 1)
 		}
-		if i > 0 && (e.Reset || changes >= maxStep) || repeatsEndpoints(e, endpoints) && i > 0 {
+		if i > 0 && (e.Reset || changes >= maxStepChanges) || repeatsEndpoints(e, endpoints) && i > 0 {
 			return i
 		}
-		// These refer to the state after the event.
+		// These fields describe the state after the event, so the event must end the batch.
 		if e.Reset || e.TableMoved || e.DrainsMoved || e.Completed != "" || e.Removed != "" {
 			return i + 1
 		}
@@ -63,9 +64,9 @@ func together(events []store.Event) int {
 	return len(events)
 }
 
-// repeatsEndpoints adds the endpoints records that an event writes to seen, and reports whether one was there. Such
-// events must be applied separately: if the second takes back the first, assembly would see no change, and proxies
-// would keep the endpoints that were sent ahead of the first.
+// repeatsEndpoints adds the endpoints records that an event writes to seen, and reports whether seen already had any of
+// them. Two events that write the same record must be applied separately. Otherwise, if the second event reverts the
+// first, assembly would see no change, and proxies would keep the uncommitted endpoints of the first event.
 func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 	if e.Put == nil {
 		return false
@@ -78,33 +79,33 @@ func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 	return repeats
 }
 
-// apply serves events that can be applied as one; see together.
+// apply serves one batch of events. See batchLength.
 func (p *Pipeline) apply(events []store.Event) error {
 	began := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := events[len(events)-1]
 	if last.Removed != "" {
-		p.complete.forget(last.Removed)
-		delete(p.loading.complete, last.Removed)
+		p.completeness.forget(last.Removed)
+		delete(p.loadQueue.complete, last.Removed)
 	}
 	var completed []string
 	if last.Completed != "" {
 		completed = []string{last.Completed}
 	}
-	if last.Index <= p.from {
-		p.finish(completed...)
+	if last.Index <= p.rebuildIndex {
+		p.markComplete(completed...)
 		return nil
 	}
 	var records []store.Change
-	var at span
+	var at logSpan
 	for _, e := range events {
-		if e.Index <= p.from {
-			continue // the scan included it: applying it now could restore older bytes
+		if e.Index <= p.rebuildIndex {
+			continue // The last rebuild included this event. Applying it now could restore older content.
 		}
 		p.dropCommitted(e.Put, e.Changes)
 		for _, c := range e.Changes {
-			if !p.loading.takes(c.Key, e.Index) {
+			if !p.loadQueue.admitChange(c.Key, e.Index) {
 				p.dropDeleted(c)
 				continue
 			}
@@ -123,31 +124,31 @@ func (p *Pipeline) apply(events []store.Event) error {
 	}
 	p.serveDrains(last)
 	if last.TableMoved {
-		p.doubtStale()
+		p.recheckStaleEndpoints()
 	}
-	p.finish(completed...)
+	p.markComplete(completed...)
 	p.markServed(last.Index)
 	return nil
 }
 
 // reportStep calls Config.Stepped. The caller holds mu.
 func (p *Pipeline) reportStep(events []store.Event, began time.Time, d assemble.Delta) {
-	if p.stepped == nil {
+	if p.onStep == nil {
 		return
 	}
 	fleets := make(map[string]uint64, len(d.Fleets))
 	for _, f := range d.Fleets {
 		if !f.Gone && !f.Withheld {
-			fleets[f.Fleet] = p.fleets[f.Fleet]
+			fleets[f.Fleet] = p.lastChange[f.Fleet]
 		}
 	}
-	contain.Do(p.log, "timing a change", func() { p.stepped(events, began, fleets) })
+	contain.Do(p.log, "timing a change", func() { p.onStep(events, began, fleets) })
 }
 
 // LastChanges returns the index of each fleet's last change.
 func (p *Pipeline) LastChanges() map[string]uint64 { return p.indexesAfter(0).Fleets }
 
-// newestOf removes the changes that a later one of the same record replaces.
+// newestOf keeps only the last change of each record.
 func newestOf(changes []assemble.Change) []assemble.Change {
 	last := make(map[record.Key]int, len(changes))
 	for i, c := range changes {
@@ -162,22 +163,23 @@ func newestOf(changes []assemble.Change) []assemble.Change {
 	return out
 }
 
-// span describes the log entries whose changes a step contains.
-type span struct {
+// logSpan describes the log entries whose changes a step contains.
+type logSpan struct {
 	first, last uint64
-	clusters    map[string]uint64 // index of the last entry that changed a record of a member cluster
+	clusters    map[string]uint64 // by member cluster, the index of the last entry that changed one of its records
 }
 
-func (s *span) add(cluster string, index uint64) {
+func (s *logSpan) add(cluster string, index uint64) {
 	if s.clusters == nil {
 		s.first, s.clusters = index, map[string]uint64{}
 	}
 	s.clusters[cluster], s.last = index, index
 }
 
-// indexOf returns the index of the last entry that may have caused the changes of a fleet. Entries of other clusters
-// count only if the fleet imports from them, since the edge replicas of its cluster never see the rest.
-func (s span) indexOf(f assemble.FleetDelta) uint64 {
+// indexOf returns the index of the last entry that may have caused a fleet's changes. Entries of other clusters count
+// only if the fleet imports from those clusters, because the edge replicas of the fleet's cluster never receive the
+// remaining entries.
+func (s logSpan) indexOf(f assemble.FleetDelta) uint64 {
 	index := max(s.first, s.clusters[f.Gateway.Cluster])
 	for _, r := range f.Resources {
 		index = max(index, min(r.Index, s.last))

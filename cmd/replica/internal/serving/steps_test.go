@@ -21,7 +21,7 @@ func takeAll(t *testing.T, p *Pipeline, n int) {
 	t.Helper()
 	var events []store.Event
 	for len(events) < n {
-		events = append(events, p.waiting(<-p.events)...)
+		events = append(events, p.takeQueuedEvents(<-p.events)...)
 	}
 	if err := p.step(events...); err != nil {
 		t.Fatal(err)
@@ -33,7 +33,7 @@ func TestWaitingEventsAreOneStep(t *testing.T) {
 	for _, n := range []int{5, 50} {
 		c := replicatest.NewCommitted(t)
 		merged, single, steps := newPipeline(t, c), newPipeline(t, c), 0
-		merged.touch = func([]record.Key) { steps++ }
+		merged.touchStatus = func([]record.Key) { steps++ }
 		for i := range n {
 			c.Put(replicatest.GatewayWith("80", fmt.Sprint(8000+i)))
 			take(t, single)
@@ -41,9 +41,9 @@ func TestWaitingEventsAreOneStep(t *testing.T) {
 		takeAll(t, merged, n)
 		same := slices.EqualFunc(merged.state.Resources(testFleet), single.state.Resources(testFleet),
 			func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version })
-		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() || merged.fleets[testFleet] != c.DB.Applied() {
+		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() || merged.lastChange[testFleet] != c.DB.Applied() {
 			t.Errorf("%d entries: %d steps up to %d, fleets %v, same resources: %t", n, steps, merged.ServedIndex(),
-				merged.fleets, same)
+				merged.lastChange, same)
 		}
 	}
 }
@@ -65,16 +65,16 @@ func TestEventsThatEndAStep(t *testing.T) {
 		"another table":            {[]store.Event{{}, {TableMoved: true}, {}}, 2},
 		"the same endpoints again": {[]store.Event{endpoints("a"), {}, endpoints("a")}, 2},
 		"a global policy":          {[]store.Event{{Changes: []store.Change{{Key: global}}}, {}}, 1},
-		"many changes":             {[]store.Event{{}, {Changes: make([]store.Change, maxStep)}, {}}, 2},
+		"many changes":             {[]store.Event{{}, {Changes: make([]store.Change, maxStepChanges)}, {}}, 2},
 	} {
-		if got := together(c.events); got != c.want {
+		if got := batchLength(c.events); got != c.want {
 			t.Errorf("%s: %d events are applied together, want %d", name, got, c.want)
 		}
 	}
 }
 
 // reporting returns a pipeline whose server sends the reports of its proxies to a channel.
-func reporting(t *testing.T, c *replicatest.Committed) (*Pipeline, <-chan xds.Report) {
+func reporting(t *testing.T, c *replicatest.Store) (*Pipeline, <-chan xds.Report) {
 	p, reports := newPipeline(t, c), make(chan xds.Report, 100)
 	p.server = xds.New(xds.Config{Report: func(r xds.Report) { reports <- r },
 		Identify: replicatest.Identify})
@@ -99,7 +99,7 @@ func TestStepIsNotAckedInPart(t *testing.T) {
 	p, reports := reporting(t, c)
 	c.Put(tcpGateway("8080"))
 	take(t, p)
-	before, next := c.DB.Applied(), replicatest.Listens(t, p.server)
+	before, next := c.DB.Applied(), replicatest.WatchListeners(t, p.server)
 	next()
 	for (<-reports).Acked != before {
 	}
@@ -123,19 +123,19 @@ func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
 	follower, reports := reporting(t, c)
 	c.Put(tcpGateway("8080"))
 	take(t, follower)
-	replicatest.Listens(t, follower.server)()
+	replicatest.WatchListeners(t, follower.server)()
 	c.Propose(store.Op{Key: store.Key{Cluster: replicatest.Cluster, Namespace: "other", Kind: record.KindNamespace,
 		Name: "other"},
-		Content: replicatest.Encoded(t, record.Namespace{})})
+		Content: replicatest.EncodeContent(t, record.Namespace{})})
 	takeAll(t, leader, 2)
 	last := c.DB.Applied()
-	if aligned := follower.raise(leader.indexesAfter(0)); aligned != last-1 || follower.fleets[testFleet] != last-1 {
-		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.fleets)
+	if aligned := follower.raiseIndexes(leader.indexesAfter(0)); aligned != last-1 || follower.lastChange[testFleet] != last-1 {
+		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.lastChange)
 	}
 	take(t, follower)
-	if follower.raise(leader.indexesAfter(last-1)) != last ||
-		follower.fleets[testFleet] != leader.Due(testFleet, last) {
-		t.Fatalf("the follower has %v, the leader %v", follower.fleets, leader.fleets)
+	if follower.raiseIndexes(leader.indexesAfter(last-1)) != last ||
+		follower.lastChange[testFleet] != leader.Due(testFleet, last) {
+		t.Fatalf("the follower has %v, the leader %v", follower.lastChange, leader.lastChange)
 	}
 	for (<-reports).Acked != last {
 	}
@@ -143,7 +143,7 @@ func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
 
 // TestEntriesOfOtherClustersDoNotCountForAFleet: edge replicas never receive them.
 func TestEntriesOfOtherClustersDoNotCountForAFleet(t *testing.T) {
-	var at span
+	var at logSpan
 	at.add("a", 5)
 	at.add("b", 6)
 	at.add("b", 7)
@@ -182,7 +182,7 @@ spec: {parentRefs: [{kind: ListenerSet, name: NAME}], rules: [{}]}
 		take(t, p)
 		own, others := p.Dependents(gatewayKey(replicatest.Cluster, "default", "gw")),
 			p.Dependents(gatewayKey(replicatest.Cluster, "default", "other"))
-		if len(own) != 3 || len(others) != 1+2*n || len(p.Attached()) != 1+n || len(p.Routes()) != 1+n {
+		if len(own) != 3 || len(others) != 1+2*n || len(p.AttachedObjects()) != 1+n || len(p.Routes()) != 1+n {
 			t.Errorf("beside %d tenants: %v, and %d of the other Gateway", n, own, len(others))
 		}
 	}

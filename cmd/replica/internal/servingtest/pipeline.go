@@ -1,5 +1,5 @@
 // Package servingtest gives the tests of a replica's parts a pipeline and a registry. It is separate from package
-// replicatest, which the tests of those two packages import.
+// replicatest to avoid an import cycle: the tests of packages serving and registry import replicatest.
 package servingtest
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Pipeline returns a running pipeline over a committed store. touch may be nil.
-func Pipeline(t testing.TB, c *replicatest.Committed, touch func([]record.Key)) *serving.Pipeline {
+// Pipeline returns a running pipeline that serves the test store c. touch may be nil.
+func Pipeline(t testing.TB, c *replicatest.Store, touch func([]record.Key)) *serving.Pipeline {
 	t.Helper()
 	p, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Touch: touch,
 		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}}}, c.Records())

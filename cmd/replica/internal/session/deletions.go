@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// Held returns the deletions that this replica holds back, both in its own shards and while it reads its member
-// clusters.
+// Held returns the deletions that this replica holds back as a safeguard, both in its own shards and in the sources of
+// its member clusters.
 func (s *Session) Held() []shard.Held {
 	out := s.Manager.Held()
 	for _, c := range s.Registry.List() {
@@ -24,7 +24,7 @@ func (s *Session) Held() []shard.Held {
 	return out
 }
 
-// Release releases deletions that this replica holds back, and returns how many.
+// Release lets the held deletions that q names take effect, and returns their number.
 func (s *Session) Release(ctx context.Context, q api.ReleaseRequest) (n int) {
 	if group.IsDryRun(ctx) {
 		for _, h := range s.Held() {

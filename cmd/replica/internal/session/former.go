@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// formerLeader is the last leader that was another replica.
+// formerLeader remembers the most recent leader other than this replica.
 type formerLeader struct {
-	mu   sync.Mutex
-	name string
-	last time.Time
+	mu        sync.Mutex
+	name      string
+	lastHeard time.Time
 }
 
-// set records that a replica leads, and has been quiet for some time.
+// set records that the replica id is the leader, and was last heard from the duration quiet ago.
 func (f *formerLeader) set(id string, quiet time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.name, f.last = id, time.Now().Add(-quiet)
+	f.name, f.lastHeard = id, time.Now().Add(-quiet)
 }
 
 // id implements shard.Leader.Former.
@@ -28,9 +28,9 @@ func (f *formerLeader) id() string {
 	return f.name
 }
 
-// heard implements shard.Leader.FormerHeard.
-func (f *formerLeader) heard() time.Time {
+// lastContact implements shard.Leader.FormerHeard.
+func (f *formerLeader) lastContact() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.last
+	return f.lastHeard
 }

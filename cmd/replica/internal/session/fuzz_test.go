@@ -28,7 +28,7 @@ func FuzzCalls(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		s := &Session{Parts: Parts{Heard: func() {}}, Leader: &shard.Leader{Store: c.DB, Now: time.Now}}
 		s.Leader.Begin()
-		for _, answer := range []group.Handler{heartbeatCall.Handler(s.takeHeartbeat), p.HandleEndpoints} {
+		for _, answer := range []group.Handler{heartbeatCall.Handler(s.handleHeartbeat), p.HandleEndpoints} {
 			_, _ = answer(t.Context(), "b-1", body)
 		}
 		Reports(s.Leader.Last(), time.Now())

@@ -20,50 +20,51 @@ const heartbeatCall call.Call[shard.Heartbeat, *shard.Orders] = "beat"
 // the leader reassigns the shards of a session that has been silent for that long.
 const heartbeatTimeout = 100 * time.Millisecond
 
-// lastVacatingRevision is the compiler of v0.4.0, whose leader must not learn of a newer one: see Heartbeat.Revision.
-const lastVacatingRevision = 4
+// maxLegacyRevision is the compiler revision of v0.4.0. Heartbeat.Compiler never exceeds it, because a v0.4.0 leader
+// would move all shards to the first replica with a newer compiler. See shard.Heartbeat.Revision.
+const maxLegacyRevision = 4
 
-// probeWithoutMarks is the pause between two probes of an API server while the leader may be of v0.4.0. That leader
-// compares no marks, so only a probe shows it that this replica has lost a cluster.
-const probeWithoutMarks = time.Second
+// legacyProbeInterval is the time between probes of an API server while the leader may be running v0.4.0. A v0.4.0
+// leader does not compare watermarks, so it learns only from a failed probe that this replica has lost a cluster.
+const legacyProbeInterval = time.Second
 
-// SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
-// state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
+// SendHeartbeats sends this session's heartbeats to the leader until ctx is done. A large change can block the
+// collection of the reported state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
-	registered, told, probed := false, toldMarks{}, time.Now()
+	registered, told, probed := false, sentMarks{}, time.Now()
 	state := lastKnown[shard.Heartbeat]{read: s.heartbeat, log: s.Log}
 	for {
-		if !registered || !s.listed() {
+		if !registered || !s.isListed() {
 			registered = s.register(ctx)
 		}
 		if id := s.LeaderID(); id != "" && id != s.Group.ID() {
-			s.former.set(id, s.Group.Quiet())
+			s.formerLeader.set(id, s.Group.Quiet())
 		}
 		elected := s.Group.LeaderChanges()
-		b := s.withTrouble(state.get(heartbeatTimeout))
+		b := s.withHealth(state.get(heartbeatTimeout))
 		told.send(s.Group.Term(), b.Marks, func(changed map[string]record.Marks) bool {
 			b.Marks = changed
 			return s.sendHeartbeat(ctx, b)
 		})
-		s.Registry.Review()
-		if time.Since(probed).Round(probeWithoutMarks/2) >= probeWithoutMarks && s.Store.Level() < format.Watermarks {
+		s.Registry.UpdateDemand()
+		if time.Since(probed).Round(legacyProbeInterval/2) >= legacyProbeInterval && s.Store.Level() < format.Watermarks {
 			s.startProbes(ctx)
 			probed = time.Now()
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-elected: // A new leader moves no shard until it knows who has read which cluster.
+		case <-elected: // A new leader moves no shard until it knows which replica has read which cluster.
 		case <-loop.After(500 * time.Millisecond):
 		}
 	}
 }
 
-// startProbes lets each API server be probed, and does not wait for the answers.
+// startProbes starts a probe of each API server, and does not wait for the answers.
 func (s *Session) startProbes(ctx context.Context) {
 	ended, end := context.WithCancel(ctx)
 	end()
-	for _, cluster := range s.Registry.Watched() {
+	for _, cluster := range s.Registry.WatchedClusters() {
 		s.Registry.Heard(ended, cluster)
 	}
 }
@@ -72,14 +73,15 @@ func (s *Session) startProbes(ctx context.Context) {
 func (s *Session) heartbeat() shard.Heartbeat {
 	b := s.Manager.Heartbeat()
 	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.report(), format.Newest
-	b.Revision, b.Compiler = b.Compiler, min(b.Compiler, lastVacatingRevision)
+	b.Revision, b.Compiler = b.Compiler, min(b.Compiler, maxLegacyRevision)
 	b.NoVote = s.Group.ServesWithoutVote()
-	b.Idle, b.Lost = idleAndLost(b.Report.Clusters, b.Reads)
+	b.Idle, b.Lost = idleAndLostClusters(b.Report.Clusters, b.Reads)
 	return b
 }
 
-// idleAndLost returns those fields of a heartbeat. The Manager does not know a cluster that was never reached.
-func idleAndLost(clusters []shard.ClusterReport, reads []string) (idle, lost []string) {
+// idleAndLostClusters returns the values of Heartbeat.Idle and Heartbeat.Lost. It uses the cluster reports, because the
+// Manager does not know about a cluster that was never reached.
+func idleAndLostClusters(clusters []shard.ClusterReport, reads []string) (idle, lost []string) {
 	for _, c := range clusters {
 		if c.Idle {
 			idle = append(idle, c.Name)
@@ -90,12 +92,13 @@ func idleAndLost(clusters []shard.ClusterReport, reads []string) (idle, lost []s
 	return idle, lost
 }
 
-// withTrouble returns a heartbeat that says why this replica gets no changes. The rest of it may be old, because a
-// hanging disk blocks its collection.
-func (s *Session) withTrouble(b shard.Heartbeat) shard.Heartbeat {
+// withHealth returns b with the current reason, if any, why this replica receives no changes. The rest of b may be
+// outdated, because a hanging disk blocks the collection of that state.
+func (s *Session) withHealth(b shard.Heartbeat) shard.Heartbeat {
 	trouble := s.Group.Unfit()
-	if now := s.Standing.Standing(); trouble == nil && now.Behind { // If no replica has a leader, that is the finding.
-		trouble, b.Slow = now.Trouble, now.IsSlow()
+	// If no replica has a leader, the missing leader is the finding, and this replica is not at fault.
+	if now := s.Standing.Health(); trouble == nil && now.Behind {
+		trouble, b.Slow = now.Problem, now.IsSlow()
 	}
 	if trouble != nil && b.Report != nil {
 		report := *b.Report
@@ -112,14 +115,14 @@ func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) (deliver
 	if err != nil {
 		s.Log.Debug("the heartbeat was not delivered", "err", err)
 	} else if orders == nil {
-		s.orders.Store(&duty{all: true})
+		s.assignment.Store(&readAssignment{all: true})
 	} else if !orders.Unchanged {
-		s.orders.Store(&duty{clusters: orders.Read})
+		s.assignment.Store(&readAssignment{clusters: orders.Read})
 	}
 	return err == nil
 }
 
-func (s *Session) takeHeartbeat(_ context.Context, b shard.Heartbeat) (*shard.Orders, error) {
+func (s *Session) handleHeartbeat(_ context.Context, b shard.Heartbeat) (*shard.Orders, error) {
 	s.Leader.Beat(b)
 	s.Heard()
 	return s.Leader.Orders(b.Session), nil

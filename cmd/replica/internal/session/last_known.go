@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// lastKnown reads a value that may take long to read, and falls back to the previous one. It is not safe for concurrent
-// use.
+// lastKnown reads a value that may be slow to read, and falls back to the previous value on a timeout. It is not safe
+// for concurrent use.
 type lastKnown[T any] struct {
 	read    func() T
 	log     *slog.Logger

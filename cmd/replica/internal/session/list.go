@@ -21,14 +21,14 @@ func (s *Session) register(ctx context.Context) bool {
 	return err == nil
 }
 
-// listed reports whether this replica is on the list of replicas. It is removed from the list when it is removed from
-// the group.
-func (s *Session) listed() bool {
+// isListed reports whether this replica is in the store's list of replicas. A replica leaves that list when it is
+// removed from the group.
+func (s *Session) isListed() bool {
 	return slices.ContainsFunc(s.Store.Replicas(), func(rep store.Replica) bool { return rep.ID == s.Group.ID() })
 }
 
-// RemoveNonMembers removes replicas from the list that are not members of the group, such as those whose disks were
-// lost when the group was recovered. It runs on the leader until ctx is done.
+// RemoveNonMembers removes replicas that are not members of the group from the store's list, for example replicas whose
+// disks were lost when the group was recovered. It runs on the leader until ctx is done.
 func (s *Session) RemoveNonMembers(ctx context.Context) {
 	loop.Every(ctx, time.Second, func() {
 		for _, id := range nonMembers(s.Store.Replicas(), s.Group.Members()) {

@@ -16,30 +16,32 @@ import (
 
 var errNotJoined = errors.New("this replica is not a member of the group yet")
 
-// Membership tells the parts that exist from the start of a replica whether it takes part in the group.
+// Membership tracks whether this replica has joined the group. Components that exist before the replica joins use it to
+// reach the Session.
 type Membership struct {
-	// Standing must be set before Unready, NoLeader or Readyz is called.
+	// Standing is the replica's health monitor. It must be set before CheckReady, ExplainNoLeader or Readyz is called.
 	Standing *standing.Monitor
 
-	refusal  error // refusal is what operators are told while there is no session.
-	session  atomic.Pointer[Session]
-	joined   chan struct{} // joined is closed once session is set.
-	obstacle atomic.Pointer[error]
+	noSessionErr error // noSessionErr is returned to operators while there is no session.
+	session      atomic.Pointer[Session]
+	joined       chan struct{} // joined is closed once session is set.
+	openErr      atomic.Pointer[error]
 }
 
 // NewMembership returns the membership of a replica that is about to join.
 func NewMembership() *Membership {
-	return &Membership{refusal: admin.Errorf(http.StatusServiceUnavailable, "%w", errNotJoined),
+	return &Membership{noSessionErr: admin.Errorf(http.StatusServiceUnavailable, "%w", errNotJoined),
 		joined: make(chan struct{})}
 }
 
 // NoMembership returns the membership of an edge replica, which never joins.
 func NoMembership() *Membership {
-	return &Membership{refusal: admin.Errorf(http.StatusConflict,
+	return &Membership{noSessionErr: admin.Errorf(http.StatusConflict,
 		"this is an edge replica: use the context of the cluster where Fleetgate is installed")}
 }
 
-// Join publishes the session. Its handlers and the leader's tasks may already run.
+// Join makes the session available to the users of m. The session's handlers and the leader's tasks may already be
+// running.
 func (m *Membership) Join(s *Session) {
 	m.session.Store(s)
 	close(m.joined)
@@ -56,15 +58,15 @@ func (m *Membership) Group() *group.Group {
 	return nil
 }
 
-// Require implements admin.Membership.
-func (m *Membership) Require() (admin.Group, error) {
+// RequireGroup implements admin.Membership.
+func (m *Membership) RequireGroup() (admin.Group, error) {
 	if g := m.Group(); g != nil {
 		return g, nil
 	}
-	return nil, m.refusal
+	return nil, m.noSessionErr
 }
 
-// Following returns the group if another replica leads it, else nil.
+// Following returns the group if another replica is its leader, and nil otherwise.
 func (m *Membership) Following() admin.Group {
 	if s := m.Session(); s != nil && !s.Group.IsLeader() && s.LeaderID() != "" {
 		return s.Group
@@ -72,7 +74,7 @@ func (m *Membership) Following() admin.Group {
 	return nil
 }
 
-// LeaderID returns the ID of the leader, or "" if this replica has not joined or knows none.
+// LeaderID returns the ID of the leader, or "" if this replica has not joined or knows no leader.
 func (m *Membership) LeaderID() string {
 	if s := m.Session(); s != nil {
 		return s.LeaderID()
@@ -80,7 +82,8 @@ func (m *Membership) LeaderID() string {
 	return ""
 }
 
-// Heartbeats returns the last heartbeats by replica ID: on the leader those of all replicas, elsewhere only this one's.
+// Heartbeats returns the latest heartbeats by replica ID. The leader has the heartbeats of all replicas. Any other
+// replica has only its own.
 func (m *Membership) Heartbeats() map[string]shard.Heartbeat {
 	out := map[string]shard.Heartbeat{}
 	s := m.Session()
@@ -92,7 +95,7 @@ func (m *Membership) Heartbeats() map[string]shard.Heartbeat {
 			out[shard.ReplicaOf(id)] = b
 		}
 	}
-	own := s.withTrouble(s.heartbeat())
+	own := s.withHealth(s.heartbeat())
 	own.Heard = time.Now()
 	out[s.Group.ID()] = own
 	return out
@@ -110,7 +113,8 @@ func (m *Membership) AskOwner(ctx context.Context, replica string, body []byte) 
 	return g.Call(ctx, replica, serving.OwnerCall, body)
 }
 
-// CommitIndex asks the leader for its commit index. It waits half a second for a replica that is about to join.
+// CommitIndex asks the leader for its commit index. If this replica has not joined yet, it waits up to half a second
+// for the join.
 func (m *Membership) CommitIndex(ctx context.Context) (uint64, error) {
 	select {
 	case <-m.joined:

@@ -8,22 +8,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// duty says which member clusters the leader wants this replica to read.
-type duty struct {
-	all      bool // as in a small group, or under a leader of an earlier release
+// readAssignment lists the member clusters that the leader wants this replica to read.
+type readAssignment struct {
+	all      bool // read every cluster, as in a small group or under a leader of an earlier release
 	clusters []string
 }
 
-// Needed returns a function that reports whether this replica must read a member cluster now. Until a leader has
-// answered, the replica of a large group reads only those of its former shards.
+// Needed returns a function that reports whether this replica must read a member cluster now. Until a leader has sent
+// an assignment, a replica in a large group reads only the clusters in which it had shards.
 func (s *Session) Needed() func(cluster string) bool {
-	d := s.orders.Load()
+	d := s.assignment.Load()
 	if d == nil {
 		var known []string
 		for _, r := range s.Store.Replicas() {
 			known = append(known, r.ID)
 		}
-		d = &duty{all: !shard.IsLarge(known)}
+		d = &readAssignment{all: !shard.IsLarge(known)}
 	}
 	if d.all || s.readsAll() {
 		return func(string) bool { return true }
@@ -41,19 +41,21 @@ func (s *Session) Needed() func(cluster string) bool {
 	return func(cluster string) bool { return ordered[cluster] }
 }
 
-// readsAll reports whether this replica leads a group that cannot have other writers yet.
+// readsAll reports whether this replica must read all clusters, because it is the leader and the format level does not
+// allow other writers yet.
 func (s *Session) readsAll() bool { return s.Group.IsLeader() && s.Store.Level() < format.Writers }
 
-// isSpare reports whether this replica is one of a large group on which nothing of a cluster depends yet.
+// isSpare reports whether this replica is in a large group, and neither owns a shard of the cluster nor has to read all
+// clusters.
 func (s *Session) isSpare(cluster string) bool {
 	_, shards := s.Store.Table()
 	return !s.readsAll() && shard.IsLarge(s.memberIDs()) &&
 		!slices.ContainsFunc(shards, func(r store.Shard) bool { return r.Cluster == cluster && r.Owner == s.ID })
 }
 
-// reader implements relay.Relay.Reader. A replica that does not lead knows no writers. If it belongs to a large group
-// and has not read the cluster, it takes the owner of the first shard, which normally is the writer.
-func (s *Session) reader(cluster string) string {
+// readerOf implements relay.Relay.Reader. Only the leader knows the writers. A follower in a large group that has not
+// read the cluster returns the owner of the cluster's first shard, which is normally the writer.
+func (s *Session) readerOf(cluster string) string {
 	if named, _ := s.Leader.Writers(); s.Group.IsLeader() && named[cluster].Session != "" {
 		return shard.ReplicaOf(named[cluster].Session)
 	}
@@ -69,8 +71,8 @@ func (s *Session) reader(cluster string) string {
 	return s.Group.ID()
 }
 
-// renamed implements relay.Relay.Renamed.
-func (s *Session) renamed() <-chan struct{} {
+// writersChanged implements relay.Relay.WritersChanged.
+func (s *Session) writersChanged() <-chan struct{} {
 	_, changed := s.Leader.Writers()
 	return changed
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// reporter keeps the last report of this replica, so that each entry can show since when it has been true.
+// reporter keeps this replica's last report, so that each entry of the next report can show when it first appeared.
 type reporter struct {
 	mu   sync.Mutex
 	last shard.Report
 }
 
-func (p *reporter) next(fresh shard.Report, now time.Time) *shard.Report {
+func (p *reporter) stamp(fresh shard.Report, now time.Time) *shard.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last = fresh.Bounded().Stamped(p.last, now)
@@ -27,10 +27,11 @@ func (p *reporter) next(fresh shard.Report, now time.Time) *shard.Report {
 	return &out
 }
 
-// report returns what only this replica knows. The leader gets it with every heartbeat. `fleetgate status` shows
-// nothing that is missing here.
+// report returns the state that only this replica knows. Every heartbeat carries it to the leader. `fleetgate status`
+// cannot show local state that the report omits.
 func (s *Session) report() *shard.Report {
-	out := shard.Report{Held: s.Held(), Problems: append(s.Manager.Problems(), unusableRecords(s.Pipeline.SetAside())...)}
+	out := shard.Report{Held: s.Held(),
+		Problems: append(s.Manager.Problems(), unusableRecords(s.Pipeline.UnusableRecords())...)}
 	out.FleetImage = s.FleetImage
 	out.Problems = append(out.Problems, s.damageProblems()...)
 	out.Problems = append(out.Problems, s.Registry.UnconnectedProblems()...)
@@ -47,7 +48,7 @@ func (s *Session) report() *shard.Report {
 		if source, ok := c.Source.(*kube.Source); ok && state.Synced {
 			state.Holding = source.Holding(s.Translate.ControllerNames)
 		}
-		state.Idle = c.IsIdle() // This comes last, so that a copy that was dropped meanwhile does not count.
+		state.Idle = c.IsIdle() // Read this last, so that a cluster that was unloaded in the meantime counts as idle.
 		state.Disconnected = !state.Idle && (!s.Registry.IsFollowing(c.Name) || s.Manager.IsUnproven(c.Name))
 		if s.Feed != nil {
 			state.Edges = s.Feed.Followers(c.Name)
@@ -58,7 +59,7 @@ func (s *Session) report() *shard.Report {
 				"the cluster and register it again"})
 		}
 		for _, p := range c.Problems() {
-			out.Problems = append(out.Problems, reportProblem(c.Name, p, s.Store.Level()))
+			out.Problems = append(out.Problems, convertProblem(c.Name, p, s.Store.Level()))
 			if state.Reason == "" && !p.Contained {
 				state.Reason = p.Message
 			}
@@ -71,10 +72,10 @@ func (s *Session) report() *shard.Report {
 			out.Edges = append(out.Edges, shard.EdgeReport(e))
 		}
 	}
-	return s.reporter.next(out, time.Now())
+	return s.reporter.stamp(out, time.Now())
 }
 
-// unusableRecords returns unusable records as problems. The status of their objects may not show them, since an
+// unusableRecords converts unusable records to problems. The objects' statuses may not show the problems, because an
 // unreadable record does not even name its object.
 func unusableRecords(all []assemble.Unusable) []shard.Problem {
 	out := make([]shard.Problem, len(all))
@@ -87,7 +88,7 @@ func unusableRecords(all []assemble.Unusable) []shard.Problem {
 	return out
 }
 
-func reportProblem(cluster string, p member.Problem, level int) shard.Problem {
+func convertProblem(cluster string, p member.Problem, level int) shard.Problem {
 	out := shard.Problem{Cluster: cluster, File: p.File, Document: p.Document, Line: p.Line, Object: p.Object,
 		Field: p.Field, Message: p.Message}
 	if level >= format.Causes {
@@ -96,8 +97,8 @@ func reportProblem(cluster string, p member.Problem, level int) shard.Problem {
 	return out
 }
 
-// Reports returns the reports of live replicas, by replica id. A replica that this leader knows only from the shard
-// table has none yet.
+// Reports returns the reports of live replicas, by replica ID. A replica that this leader knows only from the shard
+// table has no report yet.
 func Reports(beats map[string]shard.Heartbeat, now time.Time) map[string]shard.Report {
 	out := map[string]shard.Report{}
 	for id, b := range beats {
@@ -108,7 +109,7 @@ func Reports(beats map[string]shard.Heartbeat, now time.Time) map[string]shard.R
 	return out
 }
 
-// damageProblems returns the damage that only an operator can repair.
+// damageProblems returns a problem if this replica's stored state has damage that only an operator can repair.
 func (s *Session) damageProblems() []shard.Problem {
 	if err := s.Group.Irreparable(); err != nil {
 		return []shard.Problem{{Object: "Replica " + s.Pod, Message: err.Error()}}

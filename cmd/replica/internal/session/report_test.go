@@ -29,7 +29,7 @@ func TestUnreadableRecordIsReported(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	key := store.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/web"}
 	c.Propose(store.Op{Key: key, Content: &store.Content{Payload: []byte{0xff}}})
-	problems := unusableRecords(servingtest.Pipeline(t, c, nil).SetAside())
+	problems := unusableRecords(servingtest.Pipeline(t, c, nil).UnusableRecords())
 	if len(problems) != 1 || problems[0].Cluster != replicatest.Cluster ||
 		problems[0].Object != "HTTPRoute default/web" ||
 		!strings.Contains(problems[0].Message, "change the object") {
@@ -38,7 +38,7 @@ func TestUnreadableRecordIsReported(t *testing.T) {
 }
 
 func TestAClusterThatWasNeverReachedIsLost(t *testing.T) {
-	idle, lost := idleAndLost([]shard.ClusterReport{{Name: "read", Synced: true}, {Name: "listing"},
+	idle, lost := idleAndLostClusters([]shard.ClusterReport{{Name: "read", Synced: true}, {Name: "listing"},
 		{Name: "idle", Idle: true}, {Name: "unreached", Disconnected: true}}, []string{"read"})
 	if len(idle) != 1 || idle[0] != "idle" || len(lost) != 1 || lost[0] != "unreached" {
 		t.Errorf("%v are idle, and %v lost", idle, lost)

@@ -1,6 +1,6 @@
-// Package session represents a replica in its group. A Membership exists from the start, and tells whether the replica
-// has joined. A Session exists from then on: it registers the replica, sends its heartbeats, and announces its
-// shutdown.
+// Package session represents a replica in its group. A Membership exists from the start of the replica, and reports
+// whether the replica has joined. A Session exists once it has joined: the Session registers the replica, sends its
+// heartbeats, and announces its shutdown.
 package session
 
 import (
@@ -25,12 +25,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Parts lists what a Session needs of its replica.
+// Parts holds the dependencies that a Session gets from the rest of the replica.
 type Parts struct {
 	Pod        string
 	Addresses  store.Replica // Addresses is this replica's entry in the list of replicas, without ID and Version.
 	FleetImage string
-	Translate  translate.Config // Translate configures the compilers, except for Committed.
+	Translate  translate.Config // Translate configures the compilers. New sets its Committed field.
 
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -41,7 +41,7 @@ type Parts struct {
 	Feed     *edge.Feed  // Feed is nil if this replica issues no certificates.
 	Heard    func()      // Heard is called after each heartbeat that the leader receives.
 	Log      *slog.Logger
-	// Problems returns those of the leader's tasks, and must not block. It may be nil.
+	// Problems returns the problems of the leader's tasks, and must not block. It may be nil.
 	Problems func() []shard.Problem
 }
 
@@ -56,20 +56,20 @@ type Session struct {
 	Broadcaster *serving.Broadcaster
 	Relay       *relay.Relay
 
-	former   formerLeader
-	reporter reporter
-	reported reportedWeights
-	orders   atomic.Pointer[duty] // orders has the last answer of a leader, and is nil before the first.
+	formerLeader    formerLeader
+	reporter        reporter
+	reportedWeights reportedWeights
+	assignment      atomic.Pointer[readAssignment] // assignment is nil until a leader has answered a heartbeat.
 }
 
-// New returns the session of a replica that has just opened g. Nothing of it runs yet.
+// New returns the session of a replica that has just opened g. It starts no tasks.
 func New(g *group.Group, p Parts) *Session {
 	s := &Session{Parts: p, ID: fmt.Sprintf("%s@%d", g.ID(), time.Now().UnixNano()), Group: g,
 		Broadcaster: serving.NewBroadcaster(p.Pipeline, g)}
 	s.Translate.Committed = s.committedPayload
 	s.Manager = shard.NewManager(shard.Config{SendEndpoints: s.Broadcaster.Send, Corrupt: g.ReplaceState,
 		Session: s.ID, Store: p.Store, Proposer: g, Logger: p.Log, Guard: shard.Guard{Share: 0.5, Min: 10},
-		Request: p.Registry.Request, SlicesFollow: p.Registry.SlicesFollow, Hears: p.Registry.IsFollowing,
+		Request: p.Registry.Request, SlicesFollow: p.Registry.CreatesEndpointSlices, Hears: p.Registry.IsFollowing,
 		Addresses: p.Registry.ConfiguredAddresses, CatchUp: p.Registry.CatchUp, Paused: p.Registry.IsPaused,
 		Relist: p.Registry.Relist, SentAhead: p.Pipeline.SentAhead, Translate: s.Translate})
 	s.Versions = &converge.Versions{Store: p.Store, Pipeline: p.Pipeline, Acks: p.Acks, Group: g, Shards: s.Manager,
@@ -77,8 +77,9 @@ func New(g *group.Group, p Parts) *Session {
 	s.Leader = &shard.Leader{Store: p.Store, Proposer: g, Weights: s.Weights, Logger: p.Log, Now: time.Now,
 		Guarded: s.Manager.Guarded, Expect: func() int { return len(g.Members()) }, Session: s.ID, Timeout: g.Timeout,
 		HandOver: g.TransferLeadershipTo, ChangeRates: s.Manager.ChangeRates, Voters: g.Voters,
-		Former: s.former.id, FormerHeard: s.former.heard, Members: s.memberIDs, Watched: p.Registry.Watched}
-	s.Relay = &relay.Relay{Self: g.ID(), Group: g, Reader: s.reader, Renamed: s.renamed}
+		Former: s.formerLeader.id, FormerHeard: s.formerLeader.lastContact, Members: s.memberIDs,
+		Watched: p.Registry.WatchedClusters}
+	s.Relay = &relay.Relay{Self: g.ID(), Group: g, Reader: s.readerOf, WritersChanged: s.writersChanged}
 	return s
 }
 
@@ -91,8 +92,8 @@ func (s *Session) memberIDs() (ids []string) {
 
 // Handle registers the handlers for heartbeats, and for the calls that concern the shards and proxies of this replica.
 func (s *Session) Handle(m call.Mux) {
-	heartbeatCall.Handle(m, s.takeHeartbeat)
-	weightsCall.Handle(m, s.takeWeights)
+	heartbeatCall.Handle(m, s.handleHeartbeat)
+	weightsCall.Handle(m, s.handleWeights)
 	s.Relay.Handle(m)
 	m.Handle(converge.ReportsCall, s.Acks.HandleReports)
 	m.Handle(serving.EndpointsCall, s.Pipeline.HandleEndpoints)
@@ -106,11 +107,11 @@ func (s *Session) LeaderID() string { id, _ := s.Group.Leader(); return id }
 // BeginTerm determines the live sessions, once this replica has been elected.
 func (s *Session) BeginTerm() {
 	s.Leader.Begin()
-	s.former.set("", 0) // If this replica is elected again, it is its own predecessor.
+	s.formerLeader.set("", 0) // If this replica is elected again, it is its own predecessor.
 }
 
-// committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
-// panic.
+// committedPayload returns the committed payload of a record. The compiler keeps using that payload if the record's
+// object makes it panic.
 func (s *Session) committedPayload(k record.Key) []byte {
 	rec, err := s.Store.Get(k)
 	if err != nil || rec == nil {

@@ -20,41 +20,43 @@ type weights = map[string]map[string]uint64
 // weightsCall reports the weights of clusters to the leader, which does not read every cluster itself.
 const weightsCall call.Call[weights, call.Empty] = "weights"
 
-// maxWeights is the number of namespaces from which on further clusters wait for the next call.
-const maxWeights = 100_000
+// maxWeightsPerCall limits the size of a weightsCall. Once a call has this many namespaces, the remaining clusters wait
+// for the next call.
+const maxWeightsPerCall = 100_000
 
 // reportedWeights holds the last weights that any reader has reported for each cluster.
 type reportedWeights struct {
-	mu  sync.Mutex
-	all weights
+	mu        sync.Mutex
+	byCluster weights
 }
 
-func (s *Session) takeWeights(_ context.Context, w weights) (call.Empty, error) {
-	s.reported.mu.Lock()
-	defer s.reported.mu.Unlock()
-	if s.reported.all == nil {
-		s.reported.all = weights{}
+func (s *Session) handleWeights(_ context.Context, w weights) (call.Empty, error) {
+	s.reportedWeights.mu.Lock()
+	defer s.reportedWeights.mu.Unlock()
+	if s.reportedWeights.byCluster == nil {
+		s.reportedWeights.byCluster = weights{}
 	}
-	maps.Copy(s.reported.all, w)
+	maps.Copy(s.reportedWeights.byCluster, w)
 	return call.Empty{}, nil
 }
 
-// Weights returns the weights of the clusters that this replica has read and, on the leader, that others have.
+// Weights returns the weights of the clusters that this replica has read. On the leader, it also includes the weights
+// that other replicas have reported.
 func (s *Session) Weights() map[string]map[string]uint64 {
 	out := s.Manager.Weights()
-	s.reported.mu.Lock()
-	defer s.reported.mu.Unlock()
-	for cluster, w := range s.reported.all {
+	s.reportedWeights.mu.Lock()
+	defer s.reportedWeights.mu.Unlock()
+	for cluster, w := range s.reportedWeights.byCluster {
 		if open := s.Registry.Get(cluster) != nil; open && out[cluster] == nil {
 			out[cluster] = w
 		} else if entry, _ := s.Store.Cluster(cluster); !open && !entry.Registered() {
-			delete(s.reported.all, cluster)
+			delete(s.reportedWeights.byCluster, cluster)
 		}
 	}
 	return out
 }
 
-// SendWeights sends the leader of a large group the weights that it lacks, until ctx is done.
+// SendWeights sends new and changed weights to the leader of a large group, until ctx is done.
 func (s *Session) SendWeights(ctx context.Context) {
 	sent, leader, term := weights{}, "", uint64(0)
 	for ctx.Err() == nil {
@@ -73,12 +75,12 @@ func (s *Session) SendWeights(ctx context.Context) {
 	}
 }
 
-// sendWeights sends the weights that differ from sent, and updates that.
+// sendWeights sends the weights that differ from sent, and records them in sent.
 func (s *Session) sendWeights(ctx context.Context, sent weights) {
 	changed, size, own := weights{}, 0, s.Manager.Weights()
 	maps.DeleteFunc(sent, func(cluster string, _ map[string]uint64) bool { return own[cluster] == nil })
 	for cluster, w := range own {
-		if size < maxWeights && !maps.Equal(w, sent[cluster]) {
+		if size < maxWeightsPerCall && !maps.Equal(w, sent[cluster]) {
 			changed[cluster], size = w, size+len(w)
 		}
 	}

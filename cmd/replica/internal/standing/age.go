@@ -7,47 +7,50 @@ import (
 	"time"
 )
 
-// The age of a replica is the time since the last moment of which it is known to serve everything that was committed.
-// It grows alike if no leader is heard, if the store is stuck, and if the assembly is.
+// The age of a replica measures its lag. It is the time since the last moment at which the replica is known to have
+// served everything that was committed. The age grows in the same way whether the leader is unreachable, the store is
+// stuck, or assembly is stuck.
 
-// maxAge is the age from which a replica looks for a better one. It covers the second between two confirmations and an
-// election, and also the 5 s between the heartbeats that v0.3.0 sends an edge replica.
+// maxAge is the age at which a replica starts looking for a more up-to-date replica. It allows for the second between
+// two confirmations plus an election, and also for the 5 s between the heartbeats that v0.3.0 sends to an edge replica.
 const maxAge = 6 * time.Second
 
-// stuckAfter is how long the assembly may stand still and yet count as slow. One step on a busy machine takes seconds.
-const stuckAfter = 30 * time.Second
+// stuckTimeout is how long assembly may make no progress before it counts as stuck rather than slow. One step can take
+// seconds on a busy machine.
+const stuckTimeout = 30 * time.Second
 
-// confirmation says that a store at an index has everything that was committed until a time.
+// confirmation states that a store that has reached index contains everything that was committed until the time at.
 type confirmation struct {
 	index uint64
 	at    time.Time
 }
 
-// maxWaiting bounds the confirmations that are kept. A replica that has more of them waiting is far beyond maxAge.
-const maxWaiting = 60
+// maxPendingConfirmations limits the confirmations that are kept. A replica with more pending confirmations is far
+// beyond maxAge.
+const maxPendingConfirmations = 60
 
-// progress follows how far a replica has come with what was confirmed.
+// progress tracks which confirmations a replica has served.
 type progress struct {
-	current time.Time      // everything that was committed until then is served
-	waiting []confirmation // not served yet, oldest first
-	served  uint64
-	moved   time.Time // when served last changed, or nothing was left to serve
+	currentAsOf time.Time      // everything that was committed until this time is served
+	pending     []confirmation // not served yet, oldest first
+	servedIndex uint64
+	lastAdvance time.Time // when servedIndex last changed, or nothing was left to serve
 }
 
-// advance adds the newest confirmation, and returns current.
+// advance records the newest confirmation and the served index, and returns the updated currentAsOf.
 func (p *progress) advance(newest confirmation, served uint64) time.Time {
-	if newest.at.After(time.Now()) { // The clock has gone back since a stored confirmation.
+	if newest.at.After(time.Now()) { // The clock has been set back since the confirmation was stored.
 		newest.at = time.Time{}
 	}
-	if served != p.served || served >= newest.index {
-		p.served, p.moved = served, time.Now()
+	if served != p.servedIndex || served >= newest.index {
+		p.servedIndex, p.lastAdvance = served, time.Now()
 	}
-	p.waiting = append(p.waiting[max(len(p.waiting)-maxWaiting, 0):], newest)
-	p.waiting = slices.DeleteFunc(p.waiting, func(c confirmation) bool {
-		if c.index <= served && c.at.After(p.current) {
-			p.current = c.at
+	p.pending = append(p.pending[max(len(p.pending)-maxPendingConfirmations, 0):], newest)
+	p.pending = slices.DeleteFunc(p.pending, func(c confirmation) bool {
+		if c.index <= served && c.at.After(p.currentAsOf) {
+			p.currentAsOf = c.at
 		}
 		return c.index <= served
 	})
-	return p.current
+	return p.currentAsOf
 }

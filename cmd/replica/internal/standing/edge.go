@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 )
 
-// Edge is the Source of an edge replica. The others are the edge replicas of the same cluster.
+// Edge is the Source of an edge replica. Its peers are the other edge replicas of the same cluster.
 type Edge struct {
 	Follower *edge.Follower
 	Siblings edge.Siblings
@@ -16,11 +16,11 @@ type Edge struct {
 
 // Confirmed implements Source.
 func (e Edge) Confirmed() (index uint64, at time.Time) {
-	at = e.Follower.Current() // This comes first, since the store only gains.
+	at = e.Follower.Current() // Read the time before the index, which is safe because the store only advances.
 	return e.Applied(), at
 }
 
-// Report implements Source. The others ask for the age themselves; see edge.Follower.Age.
+// Report implements Source. It sends nothing, because the other edge replicas poll for the age. See edge.Follower.Age.
 func (e Edge) Report(context.Context, time.Duration) error {
 	if e.Follower.Connected() {
 		return nil
@@ -31,8 +31,8 @@ func (e Edge) Report(context.Context, time.Duration) error {
 // CatchUp implements Source.
 func (e Edge) CatchUp(ctx context.Context) error { return e.Follower.CatchUp(ctx) }
 
-// Others implements Source. A sibling that is current is better only if this replica is not: the group of both may
-// just have lost its leader.
+// Others implements Source. A peer that is connected to the group counts as better only if this replica is stale,
+// because the group that feeds both may just have lost its leader.
 func (e Edge) Others(ctx context.Context) (out group.Outlook) {
 	copies, silent := e.Siblings.Poll(ctx)
 	for _, c := range copies {

@@ -14,30 +14,31 @@ import (
 type Member struct {
 	Store   *store.Store
 	Lookout *group.Lookout
-	Group   func() *group.Group // returns nil until the replica has opened it
-	// Obstacle returns what keeps the replica from opening the group, such as a full disk, or nil. It may be nil.
-	Obstacle func() error
+	Group   func() *group.Group // returns nil until the replica has opened the group
+	// OpenError returns the error that keeps the replica from opening the group, such as a full disk, or nil. The field
+	// may be nil.
+	OpenError func() error
 
-	led atomic.Bool // this process has seen a leader
+	sawLeader atomic.Bool // this process has seen a leader
 }
 
-var errOutside = errors.New("this replica takes no part in the group")
+var errNotInGroup = errors.New("this replica takes no part in the group")
 
 // Confirmed implements Source.
 func (m *Member) Confirmed() (index uint64, at time.Time) {
 	if g := m.Group(); g != nil && g.Unfit() == nil {
-		m.noteLeader(g)
+		m.observeLeader(g)
 		return g.Confirmed()
 	}
 	return 0, time.Time{}
 }
 
-// noteLeader reports whether this process has seen a leader.
-func (m *Member) noteLeader(g *group.Group) bool {
+// observeLeader records whether the group has a leader now, and reports whether this process has ever seen a leader.
+func (m *Member) observeLeader(g *group.Group) bool {
 	if leader, _ := g.Leader(); leader != "" {
-		m.led.Store(true)
+		m.sawLeader.Store(true)
 	}
-	return m.led.Load()
+	return m.sawLeader.Load()
 }
 
 // Report implements Source.
@@ -48,8 +49,8 @@ func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 			age = max(age, maxAge)
 		}
 		g.ReportAge(age)
-	} else if m.Obstacle != nil {
-		fault = m.Obstacle()
+	} else if m.OpenError != nil {
+		fault = m.OpenError()
 	}
 	if fault != nil {
 		m.complain(ctx, fault)
@@ -57,7 +58,8 @@ func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 	return fault
 }
 
-// complain tells the other replicas of a fault of the disk. It does not wait for them, as one of them may be silent.
+// complain reports a disk fault to the other replicas. It does not wait for their answers, because a replica may be
+// unresponsive.
 func (m *Member) complain(ctx context.Context, reason error) {
 	var addresses []string
 	for _, r := range m.Store.Replicas() {
@@ -73,8 +75,8 @@ func (m *Member) complain(ctx context.Context, reason error) {
 // CatchUp implements Source.
 func (m *Member) CatchUp(ctx context.Context) error {
 	g := m.Group()
-	if g == nil || g.Unfit() != nil || !m.noteLeader(g) {
-		return errOutside
+	if g == nil || g.Unfit() != nil || !m.observeLeader(g) {
+		return errNotInGroup
 	}
 	index, err := g.AskCommitIndex(ctx)
 	if err != nil {
@@ -99,7 +101,7 @@ func (m *Member) Others(ctx context.Context) group.Outlook {
 		}
 	}
 	out := m.Lookout.Poll(ctx, m.Store.ClusterID(), voters)
-	out.Electing = out.Electing && m.led.Load()
+	out.Electing = out.Electing && m.sawLeader.Load()
 	return out
 }
 

@@ -1,9 +1,9 @@
-// Package standing finds out whether a replica is current and, if it is not, whether another one is better. It is the
-// one place that decides whether proxies and edge replicas are sent elsewhere.
+// Package standing checks whether a replica is up to date and, if it is not, whether another replica is ahead of it. It
+// is the only place that decides whether proxies and edge replicas are redirected to another replica.
 //
-// A replica that is cut off cannot see whether the others have a leader. So it counts: if those that are silent are a
-// majority, they may have one, and proxies must find out by trying them. If they are not, or are known to be stopped,
-// no replica has newer changes, and proxies stay.
+// A replica that is cut off cannot see whether its peers have a leader, so it counts the peers that do not answer. If
+// the silent peers are a majority, they may have a leader, and proxies must find out by trying them. If the silent
+// peers are a minority, or are known to be stopped, no replica has newer changes, and proxies stay.
 package standing
 
 import (
@@ -23,111 +23,114 @@ import (
 
 // Source is where a replica gets its changes: the group, or the feed of an edge replica.
 type Source interface {
-	// Confirmed returns an index at which the store has everything that was committed until a time, which is zero if
-	// none is known. It sends no call.
+	// Confirmed returns an index and a time: at that index, the store has everything that was committed until that
+	// time. The time is zero if it is unknown. Confirmed makes no remote call.
 	Confirmed() (index uint64, at time.Time)
-	// Report tells the other replicas how this one is. It returns a fault that keeps all changes away, or nil.
+	// Report tells the other replicas about the health of this replica. It returns a fault that prevents this replica
+	// from receiving any change, or nil.
 	Report(ctx context.Context, age time.Duration) (fault error)
-	// CatchUp waits until the replica has everything that was committed before the call. It returns an error at once if
-	// it cannot ask, and errOutside if that is because the replica takes no part in the group.
+	// CatchUp waits until the replica has everything that was committed before the call. It fails at once if it cannot
+	// ask for the commit index. The error is errNotInGroup if the replica takes no part in the group.
 	CatchUp(ctx context.Context) error
-	// Others asks the other replicas that could serve the same proxies.
+	// Others polls the other replicas that could serve the same proxies.
 	Others(ctx context.Context) group.Outlook
 	// Applied returns the index that the replica has applied, 0 if it has no state.
 	Applied() uint64
 }
 
-// A proxy that keeps coming back is served after one of these times. Behind a load balancer, each attempt leads to a
-// random replica, so one return does not show that it reaches no other.
+// These values of xds.Referral.Patience say how long the replica turns away a proxy that keeps coming back. Behind a
+// load balancer, each attempt reaches a random replica, so a single return does not prove that the proxy can reach no
+// other replica.
 const (
-	doubtfulPatience = 4 * time.Second  // another replica may be better
-	certainPatience  = 15 * time.Second // another replica is better
-	endlessPatience  = math.MaxInt64    // this replica has nothing to serve
+	patienceIfUnsure = 4 * time.Second  // another replica may be ahead
+	patienceIfBehind = 15 * time.Second // another replica is ahead
+	patienceIfEmpty  = math.MaxInt64    // this replica has nothing to serve
 )
 
 const (
 	// pollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300 ms.
 	pollTimeout = 1500 * time.Millisecond
-	// absentFor is how long proxies stay while the others seem to be stopped. A firewall that rejects connections looks
-	// the same, so they are then sent to try each once.
-	absentFor = 30 * time.Second
+	// absentPeersTimeout is how long proxies stay while the other replicas seem to be stopped. A firewall that rejects
+	// connections looks the same, so after this time the proxies are sent to try each replica once.
+	absentPeersTimeout = 30 * time.Second
 	// startTimeout is how long a starting proxy waits for an election to end, or for this replica to catch up.
 	startTimeout = 3 * time.Second
 )
 
-// Standing is the result of a check.
-type Standing struct {
-	Trouble  error // why the replica is not current, nil = it is
-	Behind   bool  // others are known to be current
+// Health is the result of checking whether a replica is up to date.
+type Health struct {
+	Problem  error // why the replica is not up to date; nil if it is
+	Behind   bool  // other replicas are known to be up to date
 	Referral xds.Referral
 }
 
-// decide returns the standing of a replica that is not current.
-func decide(trouble error, others group.Outlook, applied uint64) Standing {
-	refer := func(patience time.Duration, others string) Standing {
-		return Standing{Trouble: trouble,
-			Referral: xds.Referral{Reason: fmt.Sprintf("%v; %s", trouble, others), Patience: patience}}
+// decideHealth returns the health of a replica that is not up to date, including whether to redirect its proxies.
+func decideHealth(problem error, others group.Outlook, applied uint64) Health {
+	refer := func(patience time.Duration, others string) Health {
+		return Health{Problem: problem,
+			Referral: xds.Referral{Reason: fmt.Sprintf("%v; %s", problem, others), Patience: patience}}
 	}
-	var s Standing
+	var s Health
 	switch {
 	case applied == 0:
-		s = refer(endlessPatience, "this replica has no configuration yet")
+		s = refer(patienceIfEmpty, "this replica has no configuration yet")
 	case others.Led:
-		s = refer(certainPatience, "other replicas are current")
+		s = refer(patienceIfBehind, "other replicas are current")
 	case others.Hidden:
-		s = refer(doubtfulPatience, "the replicas that it cannot reach may be current")
+		s = refer(patienceIfUnsure, "the replicas that it cannot reach may be current")
 	default:
-		s = Standing{Trouble: trouble}
+		s = Health{Problem: problem}
 	}
 	s.Behind = others.Led
 	return s
 }
 
-// Monitor keeps the standing of a replica. Until its first check, the replica counts as current.
+// Monitor tracks the health of a replica. Until the first check, the replica counts as up to date.
 type Monitor struct {
 	Source Source
 	Log    *slog.Logger
-	// Served returns the index up to which proxies are sent everything, and does not block; nil = Source.Applied.
+	// Served returns the index up to which all changes have been sent to proxies. It must not block. If it is nil,
+	// Source.Applied is used.
 	Served func() uint64
-	// Sole means that the proxies of this replica know no other, so that a starting one gains nothing by leaving.
+	// Sole means that the proxies of this replica know no other replica, so a starting proxy gains nothing by leaving.
 	Sole bool
 
 	age  atomic.Int64 // see Age
 	mu   sync.Mutex
-	last Standing
+	last Health
 }
 
-// Age returns the age of the replica at the last check.
+// Age returns how far the replica lagged behind the committed changes at the last check.
 func (m *Monitor) Age() time.Duration { return time.Duration(m.age.Load()) }
 
-// Standing returns the result of the last check.
-func (m *Monitor) Standing() Standing {
+// Health returns the result of the last check.
+func (m *Monitor) Health() Health {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.last
 }
 
-// Run checks the standing every second, and passes each referral to handOver, until ctx ends.
+// Run checks the replica's health every second until ctx is done. It passes the referral of each check to handOver.
 func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
-	known := progress{current: time.Now(), moved: time.Now()}
+	known := progress{currentAsOf: time.Now(), lastAdvance: time.Now()}
 	loop.Every(ctx, time.Second, func() {
-		var s Standing
-		if trouble := m.measure(ctx, &known); trouble != nil {
-			others := m.others(ctx)
-			s = decide(trouble, others, m.Source.Applied())
-			if s.Referral.Reason == "" && others.Absent && m.Age() > absentFor {
-				s.Referral.Reason = fmt.Sprintf("%v; a firewall may hide the replicas that seem to be stopped", trouble)
+		var s Health
+		if problem := m.measureAge(ctx, &known); problem != nil {
+			others := m.pollPeers(ctx)
+			s = decideHealth(problem, others, m.Source.Applied())
+			if s.Referral.Reason == "" && others.Absent && m.Age() > absentPeersTimeout {
+				s.Referral.Reason = fmt.Sprintf("%v; a firewall may hide the replicas that seem to be stopped", problem)
 			}
 		}
 		if ctx.Err() == nil {
-			m.store(s)
+			m.setHealth(s)
 			handOver(s.Referral)
 		}
 	})
 }
 
-// measure updates the age, and returns why the replica is not current, or nil.
-func (m *Monitor) measure(ctx context.Context, known *progress) error {
+// measureAge updates the replica's age. It returns why the replica is not up to date, or nil.
+func (m *Monitor) measureAge(ctx context.Context, known *progress) error {
 	index, at := m.Source.Confirmed()
 	applied := m.Source.Applied()
 	served := applied
@@ -142,66 +145,67 @@ func (m *Monitor) measure(ctx context.Context, known *progress) error {
 	switch {
 	case time.Since(at) >= maxAge:
 		return errors.New("this replica has no contact with a leader that a majority follows")
-	case served < applied && time.Since(known.moved) >= stuckAfter:
-		return errStuck
+	case served < applied && time.Since(known.lastAdvance) >= stuckTimeout:
+		return errStuckAssembly
 	case served < applied:
-		return errAssembling
+		return errSlowAssembly
 	}
-	return errApplying
+	return errSlowApply
 }
 
 var (
-	errAssembling = errors.New("this replica assembles its changes too slowly: check its CPU and its log")
-	errStuck      = errors.New("this replica has stopped assembling its changes: check its log, and restart it")
-	errApplying   = errors.New("this replica applies the log too slowly, or does not receive it")
+	errSlowAssembly  = errors.New("this replica assembles its changes too slowly: check its CPU and its log")
+	errStuckAssembly = errors.New("this replica has stopped assembling its changes: check its log, and restart it")
+	errSlowApply     = errors.New("this replica applies the log too slowly, or does not receive it")
 )
 
-// IsSlow reports whether the only trouble of a replica is that it has not got through what is committed.
-func (s Standing) IsSlow() bool {
-	return errors.Is(s.Trouble, errAssembling) || errors.Is(s.Trouble, errApplying)
+// IsSlow reports whether the replica's only problem is that it is still working through committed changes.
+func (s Health) IsSlow() bool {
+	return errors.Is(s.Problem, errSlowAssembly) || errors.Is(s.Problem, errSlowApply)
 }
 
-func (m *Monitor) store(s Standing) {
+func (m *Monitor) setHealth(s Health) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch was := m.last.Referral; {
 	case s.Referral.Patience > was.Patience || s.Referral.Reason != "" && was.Reason == "":
 		m.Log.Warn("this replica sends its proxies to the others", "why", s.Referral.Reason)
 	case s.Referral.Reason == "" && was.Reason != "":
-		m.Log.Info("this replica takes proxies again", "current", s.Trouble == nil)
+		m.Log.Info("this replica takes proxies again", "current", s.Problem == nil)
 	}
 	m.last = s
 }
 
-func (m *Monitor) others(ctx context.Context) group.Outlook {
+func (m *Monitor) pollPeers(ctx context.Context) group.Outlook {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	out := m.Source.Others(ctx)
-	out.Led = out.Led || out.Age > 0 && m.Age()-out.Age >= maxAge // They are busy, and still far ahead.
+	out.Led = out.Led || out.Age > 0 && m.Age()-out.Age >= maxAge // Busy peers may still be far ahead.
 	return out
 }
 
 var errUnconfirmed = errors.New("this replica cannot confirm that it has the newest changes")
 
-// Check returns the standing as of now, for a client that would take whatever it is sent. An age of maxAge is too
-// much for that: in those seconds, another proxy may have begun to enforce a policy.
-func (m *Monitor) Check(ctx context.Context) Standing {
+// Check determines the replica's health right now, for a client that would accept whatever it is sent. The periodic
+// check tolerates an age of up to maxAge, which is too much here: in those seconds, another proxy may have begun to
+// enforce a policy.
+func (m *Monitor) Check(ctx context.Context) Health {
 	for deadline := time.Now().Add(startTimeout); ; {
 		err := m.catchUp(ctx)
 		if err == nil {
-			return Standing{}
+			return Health{}
 		}
-		others, applied := m.others(ctx), m.Source.Applied()
+		others, applied := m.pollPeers(ctx), m.Source.Applied()
 		soon := applied == 0 || others.Electing
 		if others.Led {
-			soon = m.Sole || !errors.Is(err, errOutside)
+			soon = m.Sole || !errors.Is(err, errNotInGroup)
 		}
 		if soon && time.Now().Before(deadline) && loop.Pause(ctx, 50*time.Millisecond) {
 			continue
 		}
-		s := decide(errUnconfirmed, others, applied)
+		s := decideHealth(errUnconfirmed, others, applied)
 		if s.Referral.Reason == "" && others.Applied > applied {
-			s.Referral = xds.Referral{Reason: "another replica has newer changes", Patience: doubtfulPatience}
+			s.Referral = xds.Referral{Reason: "another replica has newer changes", Patience: patienceIfUnsure}
 		}
 		return s
 	}

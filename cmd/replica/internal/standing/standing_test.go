@@ -50,10 +50,10 @@ func TestCheck(t *testing.T) {
 		{"so does one whose peers are stopped", group.Outlook{}, 5, never, 0, 0},
 		{"an election is awaited", group.Outlook{Electing: true}, 5, time.Second, 0, time.Second},
 		{"but not for ever", group.Outlook{Electing: true, Applied: 5}, 5, never, 0, startTimeout},
-		{"others have a leader", group.Outlook{Led: true}, 5, never, certainPatience, startTimeout},
-		{"others may have a leader", group.Outlook{Hidden: true}, 5, never, doubtfulPatience, 0},
-		{"another disk is newer", group.Outlook{Applied: 6}, 5, never, doubtfulPatience, 0},
-		{"an empty replica keeps nobody", group.Outlook{}, 0, never, endlessPatience, startTimeout},
+		{"others have a leader", group.Outlook{Led: true}, 5, never, patienceIfBehind, startTimeout},
+		{"others may have a leader", group.Outlook{Hidden: true}, 5, never, patienceIfUnsure, 0},
+		{"another disk is newer", group.Outlook{Applied: 6}, 5, never, patienceIfUnsure, 0},
+		{"an empty replica keeps nobody", group.Outlook{}, 0, never, patienceIfEmpty, startTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -78,9 +78,9 @@ func TestProxiesLookForReplicasThatSeemStoppedOnlyAfterAWhile(t *testing.T) {
 				cancel()
 			}
 		})
-		if took := time.Since(began); took < absentFor || took > absentFor+2*time.Second ||
-			m.Standing().Referral.Patience != 0 {
-			t.Errorf("%+v after %v", m.Standing(), took)
+		if took := time.Since(began); took < absentPeersTimeout || took > absentPeersTimeout+2*time.Second ||
+			m.Health().Referral.Patience != 0 {
+			t.Errorf("%+v after %v", m.Health(), took)
 		}
 	})
 }
@@ -90,7 +90,7 @@ type outside struct{ source }
 
 func (o outside) CatchUp(ctx context.Context) error {
 	if o.source.CatchUp(ctx) != nil {
-		return errOutside
+		return errNotInGroup
 	}
 	return nil
 }
@@ -132,8 +132,8 @@ func TestTheAgeCountsWhatIsServed(t *testing.T) {
 			defer cancel()
 			referred := false
 			m.Run(ctx, func(r xds.Referral) { referred = referred || r.Reason != "" })
-			if referred != c.behind || m.Standing().Behind != c.behind || m.Age() != time.Duration(c.lag)*time.Second {
-				t.Errorf("%s: %+v at an age of %v", c.name, m.Standing(), m.Age())
+			if referred != c.behind || m.Health().Behind != c.behind || m.Age() != time.Duration(c.lag)*time.Second {
+				t.Errorf("%s: %+v at an age of %v", c.name, m.Health(), m.Age())
 			}
 		})
 	}
@@ -148,7 +148,7 @@ func TestAnAssemblyThatStandsStillIsNotSlow(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 55*time.Second)
 			defer cancel()
 			m.Run(ctx, func(xds.Referral) {})
-			if s := m.Standing(); !s.Behind || s.IsSlow() != slow {
+			if s := m.Health(); !s.Behind || s.IsSlow() != slow {
 				t.Errorf("with a step every %d s: %+v", every, s)
 			}
 		})

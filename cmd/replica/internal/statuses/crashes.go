@@ -10,7 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// RecordCrashes writes the crashes of Envoys to the history and to events, until ctx is done.
+// RecordCrashes records Envoy crashes in the history and as Kubernetes events, until ctx is done.
 func (k *Keeper) RecordCrashes(ctx context.Context, g *group.Group) {
 	k.crashes.Run(ctx, crashes.Config{Store: k.State.Store, Propose: g.Propose, Dependents: k.State.Pipeline.Dependents,
 		Notify: k.warnGateway, Log: k.log})
@@ -24,7 +24,7 @@ func (k *Keeper) warnGateway(key record.Key, reason, text string) {
 	}
 }
 
-// LastCrash says how the Envoy of a pod has last ended, or returns "" if it has never crashed.
+// LastCrash describes the latest crash of the Envoy in a pod. It returns "" if that Envoy has never crashed.
 func (k *Keeper) LastCrash(fleet, pod string) string {
 	if c := k.Acks.Crashes(fleet, pod); c != nil {
 		return api.DescribeCrash(c.Newest())

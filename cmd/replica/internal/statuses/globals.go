@@ -16,19 +16,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// globalCall asks the leader for the conditions of a global policy, which depend on the proxies of all clusters.
-const globalCall call.Call[globalRequest, []metav1.Condition] = "global-status"
+// globalStatusCall asks the leader for the conditions of a global policy, which depend on the proxies of all clusters.
+const globalStatusCall call.Call[globalStatusRequest, []metav1.Condition] = "global-status"
 
-// Rollout is globals.Controller.Complete for a replica that may not lead. It returns false if the result is unknown.
-type Rollout func(record.Key, assemble.PolicyStatus) (assemble.PolicyStatus, bool)
+// A RolloutStatusFunc adds the Programmed condition to the status of a global policy. Unlike
+// globals.Controller.Complete, it also works on a replica that is not the leader. It returns false if the result is
+// unknown.
+type RolloutStatusFunc func(record.Key, assemble.PolicyStatus) (assemble.PolicyStatus, bool)
 
-type globalRequest struct {
+type globalStatusRequest struct {
 	Policy     record.Key
 	Generation int64
-	Index      uint64 // Index is the one that the writer serves.
+	Index      uint64 // the index that the requesting writer serves
 }
 
-func (k *Keeper) answerGlobal(ctx context.Context, q globalRequest) ([]metav1.Condition, error) {
+func (k *Keeper) handleGlobalStatus(ctx context.Context, q globalStatusRequest) ([]metav1.Condition, error) {
 	if !k.Leading() || !k.AwaitReports(ctx) {
 		return nil, group.ErrNoLeader
 	}
@@ -42,9 +44,9 @@ func (k *Keeper) answerGlobal(ctx context.Context, q globalRequest) ([]metav1.Co
 	return k.State.Globals.Complete(q.Policy, s).Unserved.Conditions, nil
 }
 
-// AskingLeader returns a Rollout that asks the leader, unless this replica is the leader and has all reports.
-// If the leader does not answer, the status is queued again.
-func (k *Keeper) AskingLeader(m *session.Membership) Rollout {
+// AskingLeader returns a RolloutStatusFunc that asks the leader, unless this replica is the leader and has all proxy
+// reports. If the leader does not answer, the status is queued again.
+func (k *Keeper) AskingLeader(m *session.Membership) RolloutStatusFunc {
 	return func(key record.Key, s assemble.PolicyStatus) (assemble.PolicyStatus, bool) {
 		g := m.Group()
 		if !s.Global || g == nil || k.hasReports() || !k.Writes(key.Cluster) || !k.State.Globals.RollsOut(key, s) {
@@ -52,8 +54,8 @@ func (k *Keeper) AskingLeader(m *session.Membership) Rollout {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		conditions, err := globalCall.AskLeader(ctx, g,
-			globalRequest{key, s.Object.Generation, k.State.Pipeline.ServedIndex()})
+		conditions, err := globalStatusCall.AskLeader(ctx, g,
+			globalStatusRequest{key, s.Object.Generation, k.State.Pipeline.ServedIndex()})
 		if err != nil {
 			k.retryLater(key)
 			return s, false
@@ -64,11 +66,11 @@ func (k *Keeper) AskingLeader(m *session.Membership) Rollout {
 	}
 }
 
-// retryLater queues a status in a second, unless it is about to be.
+// retryLater queues a status again after one second, unless a retry is already pending.
 func (k *Keeper) retryLater(key record.Key) {
-	if _, waits := k.retrying.LoadOrStore(key, true); !waits {
+	if _, waits := k.pendingRetries.LoadOrStore(key, true); !waits {
 		time.AfterFunc(time.Second, func() {
-			k.retrying.Delete(key)
+			k.pendingRetries.Delete(key)
 			k.Touch([]record.Key{key})
 		})
 	}

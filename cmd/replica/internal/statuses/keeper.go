@@ -1,5 +1,5 @@
-// Package statuses connects what a replica serves, and what its proxies report, to the statuses of objects. Package
-// cluster/status composes and writes them.
+// Package statuses feeds the statuses of objects from a replica's served configuration and its proxies' reports.
+// Package cluster/status composes and writes the statuses.
 package statuses
 
 import (
@@ -28,8 +28,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A Keeper collects the ACKs of proxies on every replica, and writes the statuses of the clusters for which that
-// replica is named. On the leader it also times changes.
+// A Keeper collects the ACKs of proxies on every replica, and writes the statuses of the clusters that are assigned to
+// its replica. On the leader it also measures how long changes take to propagate.
 type Keeper struct {
 	State      Reader // State is empty until Attach.
 	Acks       *converge.Acks
@@ -39,51 +39,52 @@ type Keeper struct {
 	// Amend adds conditions to the status of a route before it is written. It may be nil.
 	Amend func(record.Key, assemble.RouteStatus) assemble.RouteStatus
 
-	log      *slog.Logger
-	metrics  *metrics.Metrics
-	writer   *status.Writer
-	crashes  *crashes.Recorder
-	observed atomic.Uint64
-	retrying sync.Map // retrying holds the keys of retryLater.
-	// reported is nil unless this replica leads. It is closed once the leader knows all proxies, or no longer leads.
-	reported atomic.Pointer[chan struct{}]
+	log            *slog.Logger
+	metrics        *metrics.Metrics
+	writer         *status.Writer
+	crashes        *crashes.Recorder
+	changeCount    atomic.Uint64
+	pendingRetries sync.Map // the keys for which retryLater has scheduled a retry
+	// reportsCollected is nil unless this replica leads. The channel is closed once the leader knows all proxies, or no
+	// longer leads.
+	reportsCollected atomic.Pointer[chan struct{}]
 
 	mu      sync.RWMutex
-	writing map[string]bool // writing has the clusters for which Write runs.
+	writing map[string]bool // the clusters for which Write is running
 }
 
-// New returns a Keeper for the objects of some controllers. It needs no store, because it must exist before anything
-// that reports to it.
+// New returns a Keeper for the objects of the named controllers. It takes no store, because the Keeper must exist
+// before the components that report to it.
 func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
 	k := &Keeper{log: log, metrics: m, crashes: crashes.New(), writing: map[string]bool{}}
-	k.writer = status.NewWriter(amended{&k.State, k}, controllers, log)
+	k.writer = status.NewWriter(amendingReader{&k.State, k}, controllers, log)
 	k.writer.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
 		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
 	}
 	k.writer.Written = func(key record.Key) {
 		m.StatusWrites.Inc()
 		k.RouteViews.Touch([]record.Key{key})
-		k.NoteObserved()
+		k.CountChange()
 	}
 	k.writer.Composed = m.Objects.Set
-	k.Tracker = propagation.New(propagation.Config{Fleets: &k.State, Observe: m.ObserveChange, Modified: k.modified})
+	k.Tracker = propagation.New(propagation.Config{Fleets: &k.State, Observe: m.ObserveChange, ModifiedIndex: k.modifiedIndex})
 	reported := func(fleet string, rejections bool) {
 		k.writer.Reported(fleet, rejections)
-		k.Tracker.Reported(fleet)
+		k.Tracker.NotifyReport(fleet)
 	}
 	k.Acks = converge.NewAcks(log, converge.Hooks{Changed: k.writer.Acked, Reported: reported,
 		RecheckAll: k.reviewAll, Received: k.News.Fire, Crashed: k.crashes.Observe})
 	return k
 }
 
-// amended is the state that the status writer reads.
-type amended struct {
+// amendingReader is the Reader that the status writer uses. It applies Keeper.Amend to the statuses of routes.
+type amendingReader struct {
 	*Reader
 	keeper *Keeper
 }
 
 // Route implements status.StateReader.
-func (a amended) Route(k record.Key) (assemble.RouteStatus, bool) {
+func (a amendingReader) Route(k record.Key) (assemble.RouteStatus, bool) {
 	s, ok := a.Reader.Route(k)
 	if ok && a.keeper.Amend != nil {
 		s = a.keeper.Amend(k, s)
@@ -91,40 +92,40 @@ func (a amended) Route(k record.Key) (assemble.RouteStatus, bool) {
 	return s, ok
 }
 
-// Attach sets the state that statuses describe, before pipe serves proxies. A replica that has served from a damaged
-// store calls it again for the replacement.
+// Attach sets the state that statuses describe. It must be called before pipe serves proxies. A replica that has served
+// from a damaged store calls Attach again with the new store.
 func (k *Keeper) Attach(db *store.Store, pipe *serving.Pipeline, clusters *registry.Registry) {
 	k.State = Reader{Store: db, Pipeline: pipe, Registry: clusters,
 		Progress: &converge.Progress{Store: db, Pipeline: pipe, Acks: k.Acks}}
 }
 
 // Leading reports whether this replica is between BeginTerm and EndTerm.
-func (k *Keeper) Leading() bool { return k.reported.Load() != nil }
+func (k *Keeper) Leading() bool { return k.reportsCollected.Load() != nil }
 
 // BeginTerm must be called once this replica has been elected, and be followed by CollectReports.
 func (k *Keeper) BeginTerm(term uint64) {
-	k.Acks.Lead(term)
+	k.Acks.BeginTerm(term)
 	k.RouteViews.Forget()
-	k.Tracker.Begin(k.State.Pipeline.LastChanges)
-	k.reported.Store(new(make(chan struct{})))
+	k.Tracker.BeginTerm(k.State.Pipeline.LastChanges)
+	k.reportsCollected.Store(new(make(chan struct{})))
 }
 
-// EndTerm drops what only a leader knows, after its tasks have returned.
+// EndTerm drops the state that only a leader has. It must be called after the leader's tasks have returned.
 func (k *Keeper) EndTerm() {
-	k.reported.Store(nil)
-	k.Tracker.End()
+	k.reportsCollected.Store(nil)
+	k.Tracker.EndTerm()
 }
 
 // CollectReports waits until every live replica has reported its proxies, or ctx is done. It must be called once in
 // each term.
 func (k *Keeper) CollectReports(ctx context.Context, leader *shard.Leader) {
-	defer close(*k.reported.Load())
+	defer close(*k.reportsCollected.Load())
 	k.State.Progress.AwaitReports(ctx, leader)
 }
 
 // AwaitReports waits for CollectReports, if this replica leads. It returns false if ctx ends first.
 func (k *Keeper) AwaitReports(ctx context.Context) bool {
-	if reported := k.reported.Load(); reported != nil {
+	if reported := k.reportsCollected.Load(); reported != nil {
 		select {
 		case <-*reported:
 		case <-ctx.Done():
@@ -135,7 +136,7 @@ func (k *Keeper) AwaitReports(ctx context.Context) bool {
 
 // hasReports reports whether this replica leads, and AwaitReports would return at once.
 func (k *Keeper) hasReports() bool {
-	if reported := k.reported.Load(); reported != nil {
+	if reported := k.reportsCollected.Load(); reported != nil {
 		select {
 		case <-*reported:
 			return true
@@ -164,7 +165,7 @@ func (k *Keeper) setWriting(cluster string, writes bool) {
 	}
 	k.mu.Unlock()
 	k.RouteViews.Forget()
-	k.NoteObserved()
+	k.CountChange()
 }
 
 // Writes reports whether this replica writes the statuses of a cluster.
@@ -174,14 +175,14 @@ func (k *Keeper) Writes(cluster string) bool {
 	return k.writing[cluster]
 }
 
-// Written returns the clusters whose statuses this replica writes.
-func (k *Keeper) Written() []string {
+// WrittenClusters returns the clusters whose statuses this replica writes.
+func (k *Keeper) WrittenClusters() []string {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return slices.Collect(maps.Keys(k.writing))
 }
 
-// AwaitWriting waits until this replica writes the statuses of some clusters.
+// AwaitWriting waits until this replica writes the statuses of all the given clusters.
 func (k *Keeper) AwaitWriting(ctx context.Context, clusters []string) error {
 	for {
 		news := k.News.Wait()
@@ -196,8 +197,8 @@ func (k *Keeper) AwaitWriting(ctx context.Context, clusters []string) error {
 	}
 }
 
-// own returns those of some objects whose statuses this replica writes, in a new slice.
-func (k *Keeper) own(keys []record.Key) (out []record.Key) {
+// filterWritten returns a new slice with the keys whose statuses this replica writes.
+func (k *Keeper) filterWritten(keys []record.Key) (out []record.Key) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	for i := 0; len(k.writing) > 0 && i < len(keys); i++ {
@@ -208,18 +209,19 @@ func (k *Keeper) own(keys []record.Key) (out []record.Key) {
 	return out
 }
 
-// Touch queues the statuses of objects, as far as this replica writes them. A new writer checks all of them.
+// Touch queues status updates for the given objects. It skips the clusters that this replica does not write, since a
+// new writer checks all statuses anyway.
 func (k *Keeper) Touch(keys []record.Key) {
-	if own := k.own(keys); len(own) > 0 {
+	if own := k.filterWritten(keys); len(own) > 0 {
 		k.writer.Touch(own)
 		k.RouteViews.Touch(own)
 	}
 }
 
-// Review is Touch for many objects that have not changed themselves. All but Gateways are checked in the
-// background.
+// Review is like Touch, but is meant for many objects that have not changed themselves. Gateways are queued as usual,
+// and all other objects are checked in the background.
 func (k *Keeper) Review(keys []record.Key) {
-	keys = k.own(keys)
+	keys = k.filterWritten(keys)
 	k.RouteViews.Touch(keys)
 	var gateways []record.Key
 	for _, key := range keys {
@@ -231,34 +233,35 @@ func (k *Keeper) Review(keys []record.Key) {
 	k.writer.Review(slices.DeleteFunc(keys, func(key record.Key) bool { return key.Kind == record.KindGateway }))
 }
 
-// NoteObserved records that a status was written, or that a member cluster has sent events.
-func (k *Keeper) NoteObserved() {
-	k.observed.Add(1)
+// CountChange records that a view may have changed, because a status was written or a member cluster has sent events.
+func (k *Keeper) CountChange() {
+	k.changeCount.Add(1)
 	k.News.Fire()
 }
 
-// Observed counts the calls of NoteObserved. Each of them may change a view.
-func (k *Keeper) Observed() uint64 { return k.observed.Load() }
+// ChangeCount returns the number of calls to CountChange.
+func (k *Keeper) ChangeCount() uint64 { return k.changeCount.Load() }
 
-// TouchFleet queues the statuses that depend on a Gateway, after the set of proxies that count for it has changed.
+// TouchFleet queues the statuses that depend on a Gateway. Call it when the set of proxies whose ACKs count for the
+// Gateway has changed.
 func (k *Keeper) TouchFleet(cluster, namespace, name string) {
 	gateway := record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
 	k.Review(k.State.Pipeline.Dependents(gateway))
 }
 
-// ReviewCluster is Review for all objects of a cluster, the one that changed last first.
+// ReviewCluster calls Review for all objects of a cluster, with the most recently changed object first.
 func (k *Keeper) ReviewCluster(cluster string) {
 	k.Review(k.State.Pipeline.Assembled().NewestObjectsIn(cluster))
 }
 
 func (k *Keeper) reviewAll() {
-	for _, cluster := range k.Written() {
+	for _, cluster := range k.WrittenClusters() {
 		k.ReviewCluster(cluster)
 	}
 }
 
-// modified implements propagation.Config.Modified.
-func (k *Keeper) modified(key record.Key) uint64 {
+// modifiedIndex implements propagation.Config.Modified.
+func (k *Keeper) modifiedIndex(key record.Key) uint64 {
 	if rec, err := k.State.Store.Get(key); err == nil && rec != nil {
 		return rec.Modified
 	}

@@ -13,24 +13,24 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
-// livenessCall asks the leader when changes were live.
+// livenessCall asks the leader at what time changes became live.
 const livenessCall call.Call[[]propagation.Change, []api.Liveness] = "liveness"
 
-// livenessTimeout limits that call, since the history must be readable without a leader.
+// livenessTimeout limits livenessCall, since the history must be readable without a leader.
 const livenessTimeout = 2 * time.Second
 
 // Handle registers the handlers for the calls that Liveness and AskingLeader send.
 func (k *Keeper) Handle(m call.Mux) {
-	livenessCall.Handle(m, k.liveness)
-	globalCall.Handle(m, k.answerGlobal)
+	livenessCall.Handle(m, k.handleLiveness)
+	globalStatusCall.Handle(m, k.handleGlobalStatus)
 }
 
-// Liveness returns a function that asks the leader when each of some changes was live.
+// Liveness returns a function that asks the leader at what time each of the given changes became live.
 func Liveness(m *session.Membership) func(context.Context, []propagation.Change) []api.Liveness {
 	return func(ctx context.Context, changes []propagation.Change) []api.Liveness {
 		out, err := askLiveness(ctx, m, changes)
 		if err != nil || len(out) != len(changes) {
-			return slices.Repeat([]api.Liveness{propagation.Unknown(fmt.Sprint("the leader did not tell: ", err))},
+			return slices.Repeat([]api.Liveness{propagation.UnknownLiveness(fmt.Sprint("the leader did not tell: ", err))},
 				len(changes))
 		}
 		return out
@@ -46,7 +46,7 @@ func askLiveness(ctx context.Context, m *session.Membership, changes []propagati
 	return livenessCall.AskLeader(ctx, m.Group(), changes)
 }
 
-func (k *Keeper) liveness(ctx context.Context, changes []propagation.Change) ([]api.Liveness, error) {
+func (k *Keeper) handleLiveness(ctx context.Context, changes []propagation.Change) ([]api.Liveness, error) {
 	var newest uint64
 	for _, c := range changes {
 		newest = max(newest, c.Index)

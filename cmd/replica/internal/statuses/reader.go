@@ -20,7 +20,7 @@ type Reader struct {
 	Registry *registry.Registry
 	Progress *converge.Progress
 	Globals  *globals.Controller
-	Rollout  Rollout // Rollout may be nil.
+	Rollout  RolloutStatusFunc // Rollout may be nil.
 }
 
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
@@ -28,22 +28,22 @@ func (r *Reader) Converged(fleet string, index uint64, part record.Key) status.C
 	return r.Progress.Converged(fleet, index, part)
 }
 
-// AckedIndex returns the index that all proxies of a fleet have ACKed, and whether one rejects something.
+// AckedIndex returns the index that all proxies of a fleet have ACKed, and whether any proxy rejects a resource.
 func (r *Reader) AckedIndex(fleet string) (uint64, bool) { return r.Progress.AckedIndex(fleet) }
 
 // Gateway returns the assembled state of a Gateway.
 func (r *Reader) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
-	return ifComplete(r, k, r.Pipeline.Gateway)
+	return readIfComplete(r, k, r.Pipeline.Gateway)
 }
 
 // Route returns the assembled state of a route.
 func (r *Reader) Route(k record.Key) (assemble.RouteStatus, bool) {
-	s, ok := ifComplete(r, k, r.Pipeline.Route)
+	s, ok := readIfComplete(r, k, r.Pipeline.Route)
 	return s, ok && !r.isDeleted(k, s)
 }
 
-// ifComplete returns a status from read, unless the configuration of the object's cluster is still incomplete.
-func ifComplete[T any](r *Reader, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
+// readIfComplete returns a status from read, unless the configuration of the object's cluster is still incomplete.
+func readIfComplete[T any](r *Reader, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
 	if !r.Pipeline.IsComplete(k.Cluster) {
 		return status, false
 	}
@@ -67,23 +67,24 @@ func (r *Reader) Addresses(gateway record.Key) status.FleetAddresses {
 
 // Class returns the assembled state of a GatewayClass.
 func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
-	return ifComplete(r, k, r.Pipeline.Class)
+	return readIfComplete(r, k, r.Pipeline.Class)
 }
 
 // Policy returns the assembled state of a policy.
 func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
-	s, ok := ifComplete(r, k, r.Pipeline.Policy)
-	s, known := r.complete(k, s)
+	s, ok := readIfComplete(r, k, r.Pipeline.Policy)
+	s, known := r.completePolicy(k, s)
 	return s, ok && known
 }
 
-// Complete adds to the assembled status of a policy what depends on how its Gateways run.
+// Complete extends the assembled status of a policy with the conditions that depend on the runtime state of its
+// Gateways.
 func (r *Reader) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
-	s, _ = r.complete(k, s) // Without the condition Programmed, a global policy does not count as live.
+	s, _ = r.completePolicy(k, s) // Without the condition Programmed, a global policy does not count as live.
 	return s
 }
 
-func (r *Reader) complete(k record.Key, s assemble.PolicyStatus) (_ assemble.PolicyStatus, known bool) {
+func (r *Reader) completePolicy(k record.Key, s assemble.PolicyStatus) (_ assemble.PolicyStatus, known bool) {
 	if r.Rollout != nil {
 		s, known = r.Rollout(k, s)
 	} else {
@@ -97,18 +98,18 @@ func (r *Reader) complete(k record.Key, s assemble.PolicyStatus) (_ assemble.Pol
 
 // Export returns the assembled state of a ServiceExport.
 func (r *Reader) Export(k record.Key) (assemble.ExportStatus, bool) {
-	return ifComplete(r, k, r.Pipeline.Export)
+	return readIfComplete(r, k, r.Pipeline.Export)
 }
 
 // ListenerSet returns the assembled state of a ListenerSet.
 func (r *Reader) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
-	return ifComplete(r, k, r.Pipeline.ListenerSet)
+	return readIfComplete(r, k, r.Pipeline.ListenerSet)
 }
 
 // Source returns a cluster's source, or nil if this replica has no such member cluster.
 func (r *Reader) Source(cluster string) member.Source { return r.Registry.Source(cluster) }
 
-// isDeleted reports whether a status is that of a deleted route, which only its rollback keeps.
+// isDeleted reports whether s belongs to a route that was deleted and is served only because of a rollback.
 func (r *Reader) isDeleted(k record.Key, s assemble.RouteStatus) bool {
 	if s.Object.UID != "" {
 		return false

@@ -39,7 +39,7 @@ func TestHalfReadClusterHasNoStatuses(t *testing.T) {
 		t.Errorf("before the sweep ended: Gateway, class = %v", got)
 	}
 	touched = nil
-	c.Swept()
+	c.FinishSweep()
 	if got := known(); slices.Contains(got, false) {
 		t.Errorf("afterwards: Gateway, class = %v", got)
 	}
@@ -50,7 +50,7 @@ func TestHalfReadClusterHasNoStatuses(t *testing.T) {
 
 func TestLivenessIsUnknownWithoutALeader(t *testing.T) {
 	got := Liveness(session.NewMembership())(t.Context(), make([]propagation.Change, 2))
-	want := propagation.Unknown("the leader did not tell: " + group.ErrNoLeader.Error())
+	want := propagation.UnknownLiveness("the leader did not tell: " + group.ErrNoLeader.Error())
 	if !reflect.DeepEqual(got, []api.Liveness{want, want}) {
 		t.Errorf("got %+v, want %+v for each change", got, want)
 	}
@@ -94,7 +94,7 @@ func TestServiceThatHidesClientsIsNamed(t *testing.T) {
 		c.Apply(store.Command{Fleet: &store.Fleet{Name: "dev/default/gw", Provisioned: row.provisioned,
 			Proxies: []string{"pod"}}})
 		c.Put(fmt.Sprintf(manifests, row.fleet, row.protocol, row.policy))
-		c.Swept()
+		c.FinishSweep()
 		if err := r.Pipeline.Await(t.Context(), c.DB.Applied()); err != nil {
 			t.Fatal(err)
 		}

@@ -18,60 +18,61 @@ import (
 // maxHostnames bounds api.Parent.Hostnames: a route may be attached to the listeners of many tenants.
 const maxHostnames = 16
 
-// annotates reports whether the objects of a query get their failures. With OmitLive, the view lists the failures once.
-func annotates(q api.Query) bool {
+// wantsAnnotations reports whether failures are attached to each object that a query returns. With OmitLive, the view
+// has a single list of failures instead.
+func wantsAnnotations(q api.Query) bool {
 	return !q.OmitLive && q.Only != api.NoObjects
 }
 
-// Annotate adds to the objects of a view what their conditions do not show: their certificates, and what their requests
-// get. Its cost follows the number of these objects, except that the first list of policies after a change of the
-// findings walks all authorization servers and failing routes.
+// Annotate adds details that conditions do not show to the objects of a view: their certificates, and the outcome of
+// their requests. Its cost is proportional to the number of objects in the view. The exception is the first list of
+// policies after the findings have changed, which walks all authorization servers and failing routes.
 func (s *Survey) Annotate(v *api.View, q api.Query) {
-	if !annotates(q) {
+	if !wantsAnnotations(q) {
 		return
 	}
-	s.examining.Lock()
-	defer s.examining.Unlock()
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	s.examine()
 	now := time.Now()
 	for i, g := range v.Gateways {
 		k := record.Key{Cluster: g.Cluster, Namespace: g.Namespace, Kind: record.KindGateway, Name: g.Name}
-		v.Gateways[i].Failure = cmp.Or(s.annotateListeners(k, g.Listeners, now), s.ownerFailure(k))
+		v.Gateways[i].Failure = cmp.Or(s.annotateListeners(k, g.Listeners, now), s.listenerAuthFailure(k))
 	}
 	for i, l := range v.ListenerSets {
 		k := record.Key{Cluster: l.Cluster, Namespace: l.Namespace, Kind: record.KindListenerSet, Name: l.Name}
-		v.ListenerSets[i].Failure = cmp.Or(s.annotateListeners(k, l.Listeners, now), s.ownerFailure(k))
+		v.ListenerSets[i].Failure = cmp.Or(s.annotateListeners(k, l.Listeners, now), s.listenerAuthFailure(k))
 	}
 	for i := range v.Routes {
 		s.annotateRoute(&v.Routes[i], now)
 	}
 	if len(v.Policies) > 0 {
-		failures := s.policyFailure.get(s.revision, s.policyFailures)
+		failures := s.policyFailureMap.get(s.revision, s.policyFailures)
 		for i, p := range v.Policies {
 			v.Policies[i].Failure = failures[api.Ref{Cluster: p.Cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}]
 		}
 	}
 }
 
-// ownerFailure returns why nobody gets past the logins of a listener of a Gateway or a ListenerSet, or nil. The caller
-// holds s.examining.
-func (s *Survey) ownerFailure(k record.Key) *api.Finding {
-	if len(s.asking)+len(s.failing) == 0 {
+// listenerAuthFailure returns why authentication denies all requests on a listener of a Gateway or a ListenerSet, or
+// nil. The caller holds s.examineMu.
+func (s *Survey) listenerAuthFailure(k record.Key) *api.Finding {
+	if len(s.authServerUsers)+len(s.ruleFailures) == 0 {
 		return nil
 	}
-	for _, at := range problems.EntrancesOf(s.state, k) {
-		if f := cmp.Or(problems.OfGuards(s.state, k.Cluster, problems.HostGuards(s.state, at)),
-			s.serverFailure(problems.ServersAt(s.state, at))); f != nil {
+	for _, at := range problems.ListenerBindings(s.state, k) {
+		if f := cmp.Or(problems.RemovedPasswordFinding(s.state, k.Cluster, problems.HostAccessPolicies(s.state, at)),
+			s.authServerFailure(problems.AuthServersAt(s.state, at))); f != nil {
 			return f
 		}
 	}
 	return nil
 }
 
-// annotateGraph is Annotate for a graph.
+// annotateGraph is like Annotate, but for the objects of a graph.
 func (s *Survey) annotateGraph(g *api.Graph) {
-	s.examining.Lock()
-	defer s.examining.Unlock()
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	s.examine()
 	now := time.Now()
 	for i, gateway := range g.Gateways {
@@ -81,22 +82,22 @@ func (s *Survey) annotateGraph(g *api.Graph) {
 			if parts := strings.Split(l.Name, "/"); len(parts) == 3 {
 				k.Kind, k.Namespace, k.Name = record.KindListenerSet, parts[0], parts[1]
 			}
-			one := []api.Listener{{Name: shortName(l.Name)}}
+			one := []api.Listener{{Name: localListenerName(l.Name)}}
 			g.Gateways[i].Failure = cmp.Or(g.Gateways[i].Failure, s.annotateListeners(k, one, now))
 			gateway.Listeners[j].Certificates = one[0].Certificates
 		}
-		g.Gateways[i].Failure = cmp.Or(g.Gateways[i].Failure, s.ownerFailure(own))
+		g.Gateways[i].Failure = cmp.Or(g.Gateways[i].Failure, s.listenerAuthFailure(own))
 	}
 	for i := range g.Routes {
 		s.annotateRoute(&g.Routes[i].Route, now)
 	}
 }
 
-// annotateListeners adds their certificates to the listeners of a Gateway or a ListenerSet, and returns their first
-// failure. The caller holds s.examining.
+// annotateListeners fills in the certificates of the listeners of a Gateway or a ListenerSet, and returns the first
+// failure among the listeners. The caller holds s.examineMu.
 func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now time.Time) (failure *api.Finding) {
-	s.refresh(k)
-	for _, l := range s.listening[k].listeners {
+	s.examineIfChanged(k)
+	for _, l := range s.listenerOwners[k].listeners {
 		if i := slices.IndexFunc(listeners, func(o api.Listener) bool { return o.Name == l.Name }); i >= 0 {
 			listeners[i].Certificates, failure = l.Describe(now), cmp.Or(failure, l.Failure(l.Hostname, now))
 		}
@@ -104,7 +105,8 @@ func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now t
 	return failure
 }
 
-// annotateRoute sets the failure of a route, and what its requests get at each parent. The caller holds s.examining.
+// annotateRoute sets the failure of a route, and the outcome of its requests at each parent. The caller holds
+// s.examineMu.
 func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 	k := keyOf(api.Ref{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name})
 	status, _ := s.state.RouteStatus(k)
@@ -121,15 +123,15 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 				continue
 			}
 			var hostnames []string
-			hostnames, listener = s.entrance(k, status.Hostnames, at, bindings, now)
+			hostnames, listener = s.inspectParent(k, status.Hostnames, at, bindings, now)
 			if len(r.Hostnames) == 0 {
 				r.Parents[i].Hostnames = hostnames
 			}
-			if backend != nil { // it may be that of another parent
-				behind = s.routeFailure(k, bindingsAt(k, at.Ref, bindings))
+			if backend != nil { // The failure may occur only at another parent.
+				behind = s.routeFailure(k, bindingsForParent(k, at.Ref, bindings))
 			}
 		}
-		r.Parents[i].Requests = problems.Requests(r.Kind, p.Conditions, listener, behind)
+		r.Parents[i].Requests = problems.RequestOutcome(r.Kind, p.Conditions, listener, behind)
 		r.Failure = cmp.Or(r.Failure, listener)
 	}
 	r.Failure = cmp.Or(r.Failure, backend)
@@ -138,44 +140,46 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 	}
 }
 
-// selects reports whether a parentRef names a listener of its parent.
-func selects(ref gatewayv1.ParentReference, listener string, port int32) bool {
+// selectsListener reports whether the sectionName and port of a parentRef match a listener.
+func selectsListener(ref gatewayv1.ParentReference, listener string, port int32) bool {
 	return (ref.SectionName == nil || string(*ref.SectionName) == listener) && (ref.Port == nil || *ref.Port == port)
 }
 
-// bindingsAt returns those bindings of a route that it has through one of its parentRefs.
-func bindingsAt(route record.Key, ref gatewayv1.ParentReference, all []assemble.Binding) []assemble.Binding {
+// bindingsForParent returns the bindings of a route that result from the given parentRef.
+func bindingsForParent(route record.Key, ref gatewayv1.ParentReference, all []assemble.Binding) []assemble.Binding {
 	owner := parentKey(route, ref)
 	return slices.DeleteFunc(slices.Clone(all), func(b assemble.Binding) bool {
-		return *cmp.Or(b.Set, &b.Gateway) != owner || !selects(ref, shortName(b.Listener), b.Port)
+		return *cmp.Or(b.Set, &b.Gateway) != owner || !selectsListener(ref, localListenerName(b.Listener), b.Port)
 	})
 }
 
-// entrance returns the hostnames under which a route is reached at a parent, nil = any, and the first failure of its
-// listeners there. wanted are the hostnames in its spec.
-func (s *Survey) entrance(route record.Key, wanted []string, p assemble.ParentStatus, bindings []assemble.Binding,
+// inspectParent returns the hostnames under which a route is reachable at a parent, and the first failure of its
+// listeners there. Nil hostnames mean any hostname. wanted lists the hostnames in the route's spec. The caller holds
+// s.examineMu.
+func (s *Survey) inspectParent(route record.Key, wanted []string, p assemble.ParentStatus, bindings []assemble.Binding,
 	now time.Time) (hostnames []string, failure *api.Finding) {
 	if api.FindCondition(api.Conditions(p.Conditions), "Accepted").Status != "True" {
 		return nil, nil
 	}
 	owner := parentKey(route, p.Ref)
 	bound := map[string][]string{} // the hostnames of the route, by listener
-	for _, b := range bindingsAt(route, p.Ref, bindings) {
-		name := shortName(b.Listener)
+	for _, b := range bindingsForParent(route, p.Ref, bindings) {
+		name := localListenerName(b.Listener)
 		bound[name], hostnames = append(bound[name], b.Hostname), append(hostnames, b.Hostname)
 	}
-	s.refresh(owner)
-	for _, l := range s.listening[owner].listeners {
+	s.examineIfChanged(owner)
+	for _, l := range s.listenerOwners[owner].listeners {
 		for _, host := range bound[l.Name] {
 			failure = cmp.Or(failure, l.Invalid, l.Failure(host, now))
 		}
-		// Nothing is bound to a listener that is not served.
-		if l.Invalid != nil && selects(p.Ref, l.Name, l.Port) && (len(bound) == 0 || l.Admits(refOf(route), wanted)) {
+		// An invalid listener is not served and has no bindings, so match it against the parentRef.
+		if l.Invalid != nil && selectsListener(p.Ref, l.Name, l.Port) &&
+			(len(bound) == 0 || l.Admits(refOf(route), wanted)) {
 			failure, hostnames = cmp.Or(failure, l.Invalid), append(hostnames, l.Hostname)
 		}
 	}
 	if slices.Contains(hostnames, "") {
 		return nil, failure
 	}
-	return appendNew(nil, hostnames, maxHostnames), failure
+	return appendUnique(nil, hostnames, maxHostnames), failure
 }

@@ -12,137 +12,141 @@ import (
 )
 
 const (
-	// announceEvery is the time between two rounds of events. A failure gets one in the second round that sees it, so
-	// pods that start quickly cause none.
-	announceEvery = 15 * time.Second
-	maxEvents     = 100 // in one round; the others follow in the next ones
+	// eventInterval is the time between two rounds of events. A failure gets an event only in the second round that
+	// sees it, so pods that start quickly cause no event.
+	eventInterval     = 15 * time.Second
+	maxEventsPerRound = 100 // further events are sent in later rounds
 )
 
-// news identifies an event: a finding, and the object that gets the event.
-type news struct {
-	to      record.Key
+// eventKey identifies an event by its finding and by the object that receives it.
+type eventKey struct {
+	target  record.Key
 	subject api.Ref
 	reason  string
 }
 
-// announcer sends Kubernetes events for the failures that no condition shows. The status writer sends the others.
-type announcer struct {
-	seen, sent map[news]member.Notice
-	done       bool            // the last round left nothing to send
-	revision   uint64          // Survey.revision in the last round
-	writes     map[string]bool // by the cluster of each notice in the last round: this replica sent its events
+// eventSender holds the state for sending Kubernetes events about failures that no condition shows. The status writer
+// sends the events for all other failures.
+type eventSender struct {
+	seen, sent    map[eventKey]member.Notice
+	allSent       bool            // the last round left nothing to send
+	revision      uint64          // Survey.revision in the last round
+	writesCluster map[string]bool // by cluster: whether this replica was its writer in the last round
 }
 
-// isIdle reports whether a round at a revision would find the same as the last one, and send nothing.
-func (s *Survey) isIdle(a *announcer, revision uint64) bool {
-	for cluster, writes := range a.writes {
+// canSkipRound reports whether a round at the given revision would find the same failures as the last round, and send
+// nothing.
+func (s *Survey) canSkipRound(a *eventSender, revision uint64) bool {
+	for cluster, writes := range a.writesCluster {
 		if writes != (s.Cluster(cluster) != nil) {
 			return false
 		}
 	}
-	return a.done && a.revision == revision
+	return a.allSent && a.revision == revision
 }
 
-// catchUp examines a batch of changed records, and returns the revision of the findings.
-func (s *Survey) catchUp() (revision uint64) {
-	s.examining.Lock()
-	defer s.examining.Unlock()
+// updateRevision examines a batch of changed records, and returns the revision of the findings.
+func (s *Survey) updateRevision() (revision uint64) {
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	s.examine()
-	s.update(time.Now())
+	s.updateFindings(time.Now())
 	return s.revision
 }
 
-// announce runs one round of events. A replica that writes nothing forgets what it has sent.
-func (s *Survey) announce(a *announcer) {
+// sendEvents runs one round of events. A replica that writes to no cluster forgets which events it has sent.
+func (s *Survey) sendEvents(a *eventSender) {
 	if !s.Writes() {
-		*a = announcer{}
+		*a = eventSender{}
 		return
 	}
-	latest := s.catchUp()
-	if s.isIdle(a, latest) {
+	latest := s.updateRevision()
+	if s.canSkipRound(a, latest) {
 		return
 	}
-	current, revision := s.notices()
-	left := maxEvents
-	a.revision, a.writes = revision, map[string]bool{}
-	maps.DeleteFunc(current, func(id news, _ member.Notice) bool {
-		if _, known := a.writes[id.to.Cluster]; !known {
-			a.writes[id.to.Cluster] = s.Cluster(id.to.Cluster) != nil
+	current, revision := s.currentEvents()
+	left := maxEventsPerRound
+	a.revision, a.writesCluster = revision, map[string]bool{}
+	maps.DeleteFunc(current, func(id eventKey, _ member.Notice) bool {
+		if _, known := a.writesCluster[id.target.Cluster]; !known {
+			a.writesCluster[id.target.Cluster] = s.Cluster(id.target.Cluster) != nil
 		}
-		return !a.writes[id.to.Cluster]
+		return !a.writesCluster[id.target.Cluster]
 	})
-	send := func(id news, n member.Notice) bool {
+	send := func(id eventKey, n member.Notice) bool {
 		left--
 		if left >= 0 {
-			if to, can := s.Cluster(id.to.Cluster).(member.Notifier); can {
+			if to, can := s.Cluster(id.target.Cluster).(member.Notifier); can {
 				to.Notify(n)
 			}
 		}
 		return left >= 0
 	}
 	if a.sent == nil {
-		a.sent = map[news]member.Notice{}
+		a.sent = map[eventKey]member.Notice{}
 	}
 	for id, n := range current {
 		if _, lasts := a.seen[id]; lasts && a.sent[id].Reason == "" && send(id, n) {
 			a.sent[id] = n
 		}
 	}
-	failing := map[api.Ref]bool{} // with another reason or on another object, a failure is not resolved
+	// A failure that continues with another reason, or is reported on another object, is not resolved.
+	failing := map[api.Ref]bool{}
 	for id := range current {
 		failing[id.subject] = true
 	}
-	maps.DeleteFunc(a.sent, func(id news, n member.Notice) bool {
+	maps.DeleteFunc(a.sent, func(id eventKey, n member.Notice) bool {
 		if _, lasts := current[id]; lasts {
 			return false
 		}
-		if _, exists := s.State().InEffect("", id.to); !exists || failing[id.subject] {
+		if _, exists := s.State().InEffect("", id.target); !exists || failing[id.subject] {
 			return true
 		}
 		n.Warning, n.Reason, n.Text = false, "Resolved", id.reason+" no longer applies"
 		return send(id, n)
 	})
-	a.seen, a.done = current, left >= 0 && len(a.sent) == len(current)
+	a.seen, a.allSent = current, left >= 0 && len(a.sent) == len(current)
 }
 
-// notices returns the events that the present failures deserve. The finding about a certificate goes to each Gateway
-// and ListenerSet that serves it, and that about a backend to the first route of each of its ports and uses.
-func (s *Survey) notices() (out map[news]member.Notice, revision uint64) {
-	s.examining.Lock()
-	defer s.examining.Unlock()
+// currentEvents returns the events for the current failures. A finding about a certificate goes to each Gateway and
+// ListenerSet that serves the certificate. A finding about a backend goes to the first route of each of the backend's
+// records (one record per port and use).
+func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint64) {
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	s.examine()
 	now := time.Now()
-	s.update(now)
-	out = map[news]member.Notice{}
+	s.updateFindings(now)
+	out = map[eventKey]member.Notice{}
 	add := func(to record.Key, f api.Finding) {
 		served, _ := s.state.InEffect("", to)
 		o := record.AsGateway(served.Value).Object
 		if r, isRoute := served.Value.(*record.Route); isRoute {
 			o = r.Object
 		}
-		out[news{to, f.Subject, f.Reason}] = member.Notice{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name,
+		out[eventKey{to, f.Subject, f.Reason}] = member.Notice{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name,
 			UID: o.UID, Warning: true, Reason: f.Reason, Text: f.String()}
 	}
-	for k := range s.suspect {
-		for _, f := range s.findingsOf(k, now) {
+	for k := range s.flaggedOwners {
+		for _, f := range s.ownerFindings(k, now) {
 			add(k, f)
 		}
 	}
 	for _, t := range s.failingRules() {
 		add(t.key, t.Finding)
 	}
-	for _, troubles := range s.backends.events {
-		for _, t := range troubles {
+	for _, findings := range s.backends.events {
+		for _, t := range findings {
 			add(keyOf(*t.Graph), t.Finding)
 		}
 	}
 	return out, s.revision
 }
 
-// series has the labels by which the metrics count findings.
-type series struct{ cluster, severity, reason string }
+// metricLabels holds the labels by which the metrics count findings.
+type metricLabels struct{ cluster, severity, reason string }
 
-// Count calls add for each finding about an object, without the state of its proxies. It is for metrics.
+// Count calls add once for each finding about an object, for use in metrics. It ignores the state of proxies.
 func (s *Survey) Count(add func(cluster, severity, reason string)) {
 	for labels, n := range s.countFindings() {
 		for range n {
@@ -151,17 +155,17 @@ func (s *Survey) Count(add func(cluster, severity, reason string)) {
 	}
 }
 
-// countFindings returns the numbers of findings, which the caller must not modify.
-func (s *Survey) countFindings() map[series]int {
-	s.examining.Lock()
-	defer s.examining.Unlock()
+// countFindings returns the number of findings for each set of labels. The caller must not modify the map.
+func (s *Survey) countFindings() map[metricLabels]int {
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	s.examine()
 	now := time.Now()
-	version := s.update(now)
-	return s.counts.get(version, func() map[series]int {
-		out := map[series]int{}
-		for _, t := range once(slices.Concat(s.allTroubles(version, now), s.invalidGateways())) {
-			out[series{t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown")}]++
+	version := s.updateFindings(now)
+	return s.counts.get(version, func() map[metricLabels]int {
+		out := map[metricLabels]int{}
+		for _, t := range groupByCause(slices.Concat(s.allFindings(version, now), s.invalidGateways())) {
+			out[metricLabels{t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown")}]++
 		}
 		return out
 	})

@@ -12,27 +12,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
-// maxBlamed is the number of the routes of a backend whose Gateways count its trouble.
-const maxBlamed = 200
+// maxAffectedRoutes limits how many routes of a backend are inspected to find the Gateways that its finding affects.
+const maxAffectedRoutes = 200
 
-// emptyBackends keeps the troubles of the backends without a ready endpoint. A Service has a record for each of its
-// ports and uses, but only one trouble. A change only marks a trouble as stale, and the next reader computes it.
+// emptyBackends holds the findings about backends without a ready endpoint. A Service has one record for each port and
+// use, but only one finding. A change only marks the finding as stale, and the next reader recomputes it.
 type emptyBackends struct {
-	records  smallset.Index[api.Ref, record.Key] // Survey.empty, by backend
-	troubles map[api.Ref]*trouble                // lacks the backends that nothing needs
-	stale    map[api.Ref]struct{}                // has only backends that are in records
-	ofRoute  smallset.Index[record.Key, api.Ref] // the backends whose troubles were computed from a route
-	// events has the trouble of each record of a backend, because the first route of each record gets an event.
-	events map[api.Ref][]*trouble
+	records  smallset.Index[api.Ref, record.Key] // the keys of Survey.emptyRecords, by backend
+	findings map[api.Ref]*finding                // omits the backends that nothing depends on
+	stale    map[api.Ref]struct{}                // backends in records whose findings are outdated
+	byRoute  smallset.Index[record.Key, api.Ref] // the backends whose findings were computed from a route
+	// events holds a separate finding for each record of a backend, because the first route of each record gets an
+	// event.
+	events map[api.Ref][]*finding
 }
 
 func newEmptyBackends() emptyBackends {
-	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, troubles: map[api.Ref]*trouble{},
-		stale: map[api.Ref]struct{}{}, ofRoute: smallset.Index[record.Key, api.Ref]{}, events: map[api.Ref][]*trouble{}}
+	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, findings: map[api.Ref]*finding{},
+		stale: map[api.Ref]struct{}{}, byRoute: smallset.Index[record.Key, api.Ref]{}, events: map[api.Ref][]*finding{}}
 }
 
-// set notes whether a record of a backend is empty.
-func (b *emptyBackends) set(k record.Key, empty bool) {
+// setEmpty records whether a record of a backend has no ready endpoint.
+func (b *emptyBackends) setEmpty(k record.Key, empty bool) {
 	backend := problems.BackendRef(k)
 	if empty {
 		b.records.Add(backend, k)
@@ -42,29 +43,30 @@ func (b *emptyBackends) set(k record.Key, empty bool) {
 	delete(b.stale, backend)
 	b.invalidate(backend)
 	if b.records[backend].Len() == 0 {
-		delete(b.troubles, backend)
+		delete(b.findings, backend)
 		delete(b.events, backend)
 	}
 }
 
-// forgetBackend frees what was kept for a record that is no longer empty. The caller holds s.examining.
+// forgetBackend frees the cached data of a record that has ready endpoints again. The caller holds s.examineMu.
 func (s *Survey) forgetBackend(k record.Key) {
-	if len(s.empty) == 0 { // A map keeps its size.
-		s.backends, s.empty, s.idle = newEmptyBackends(), map[record.Key]struct{}{}, map[record.Key]idleOf{}
+	if len(s.emptyRecords) == 0 { // Maps never shrink, so replace them.
+		s.backends = newEmptyBackends()
+		s.emptyRecords, s.nonessential = map[record.Key]struct{}{}, map[record.Key]nonessentialEntry{}
 		return
 	}
 	backend := problems.BackendRef(k)
 	for _, route := range s.state.AllRoutesTo(k) {
-		// If the backend has other empty records, its trouble is stale, and notes its routes again.
-		s.backends.ofRoute.Remove(route, backend)
-		if s.backends.ofRoute[route].Len() == 0 {
-			delete(s.idle, route)
+		// If the backend has other empty records, its finding is stale, and recomputing it restores these entries.
+		s.backends.byRoute.Remove(route, backend)
+		if s.backends.byRoute[route].Len() == 0 {
+			delete(s.nonessential, route)
 		}
 	}
 }
 
-// examineCollector marks the troubles of the old and the new tracing collector of a Gateway as stale, because a
-// backend has a trouble only while a Gateway uses it. The caller holds s.examining.
+// examineCollector marks the findings about the old and the new tracing collector of a Gateway as stale, because a
+// backend has a finding only while a Gateway uses it. The caller holds s.examineMu.
 func (s *Survey) examineCollector(k record.Key) {
 	if k.Kind != record.KindGateway {
 		return
@@ -80,35 +82,35 @@ func (s *Survey) examineCollector(k record.Key) {
 	}
 }
 
-// invalidate marks the trouble of a backend as stale, if the backend is empty.
+// invalidate marks the finding about a backend as stale, if the backend has no ready endpoint.
 func (b *emptyBackends) invalidate(backend api.Ref) {
 	if b.records[backend].Len() > 0 {
 		b.stale[backend] = struct{}{}
 	}
 }
 
-// invalidateBackendsOf marks the troubles of the backends that a route refers to, or referred to, as stale. The caller
-// holds s.examining.
+// invalidateBackendsOf marks the findings about a route's current and previous backends as stale. The caller holds
+// s.examineMu.
 func (s *Survey) invalidateBackendsOf(route record.Key) {
 	if route.Kind != record.KindRoute {
 		return
 	}
 	b := &s.backends
-	for backend := range b.ofRoute[route].All() {
+	for backend := range b.byRoute[route].All() {
 		b.invalidate(backend)
 	}
-	delete(b.ofRoute, route)
-	if len(b.stale) == len(b.records) { // There is no trouble left to mark.
+	delete(b.byRoute, route)
+	if len(b.stale) == len(b.records) { // All findings are already stale.
 		return
 	}
 	for _, k := range s.state.AllBackendsOf(route) {
-		if _, empty := s.empty[k]; empty {
+		if _, empty := s.emptyRecords[k]; empty {
 			b.invalidate(problems.BackendRef(k))
 		}
 	}
 }
 
-// updateBackends computes the stale troubles of backends. The caller holds s.examining.
+// updateBackends recomputes the stale findings about backends. The caller holds s.examineMu.
 func (s *Survey) updateBackends() {
 	b := &s.backends
 	if len(b.stale) == 0 {
@@ -116,28 +118,28 @@ func (s *Survey) updateBackends() {
 	}
 	for backend := range b.stale {
 		keys := slices.SortedFunc(b.records[backend].All(), record.Key.Compare)
-		t := s.guarded(keys[0], func() *trouble { return s.emptyBackend(keys...) })
-		events := s.eventsOf(keys, t)
-		if reflect.DeepEqual(t, b.troubles[backend]) && reflect.DeepEqual(events, b.events[backend]) {
+		t := s.findSafely(keys[0], func() *finding { return s.emptyBackendFinding(keys...) })
+		events := s.findingsPerRecord(keys, t)
+		if reflect.DeepEqual(t, b.findings[backend]) && reflect.DeepEqual(events, b.events[backend]) {
 			continue
 		}
 		s.revision++
-		b.troubles[backend], b.events[backend] = t, events
+		b.findings[backend], b.events[backend] = t, events
 		if t == nil {
-			delete(b.troubles, backend)
+			delete(b.findings, backend)
 			delete(b.events, backend)
 		}
 	}
-	b.stale = map[api.Ref]struct{}{} // A map keeps its size.
+	b.stale = map[api.Ref]struct{}{} // Maps never shrink, so replace this one.
 }
 
-// eventsOf returns the troubles of the single records of a backend. whole is the trouble of all of its records. The
-// caller holds s.examining.
-func (s *Survey) eventsOf(keys []record.Key, whole *trouble) (out []*trouble) {
+// findingsPerRecord returns a separate finding for each record of a backend. whole is the combined finding for all of
+// the records. The caller holds s.examineMu.
+func (s *Survey) findingsPerRecord(keys []record.Key, whole *finding) (out []*finding) {
 	for _, k := range keys {
 		t := whole
 		if whole != nil && len(keys) > 1 {
-			t = s.guarded(k, func() *trouble { return s.emptyBackend(k) })
+			t = s.findSafely(k, func() *finding { return s.emptyBackendFinding(k) })
 		}
 		if t != nil && t.Graph != nil { // An internal error has no route.
 			out = append(out, t)
@@ -146,40 +148,41 @@ func (s *Survey) eventsOf(keys []record.Key, whole *trouble) (out []*trouble) {
 	return out
 }
 
-// emptyBackend returns the trouble of some records of a backend without a ready endpoint, nil = nothing needs them. Its
-// use as an authorization server comes first, since that may close a whole Gateway. The caller holds s.examining.
-func (s *Survey) emptyBackend(keys ...record.Key) (t *trouble) {
-	var needed, blamed []record.Key // records of the backend, and objects that need them
+// emptyBackendFinding returns the finding for the given records of a backend without a ready endpoint, or nil if
+// nothing depends on them. The backend's use as an authorization server takes precedence, since it can make a whole
+// Gateway fail closed. The caller holds s.examineMu.
+func (s *Survey) emptyBackendFinding(keys ...record.Key) (t *finding) {
+	var needed, affected []record.Key // records of the backend, and objects that need them
 	routes := map[record.Key]bool{}
 	for _, k := range keys {
-		if len(s.asking[k]) > 0 {
+		if len(s.authServerUsers[k]) > 0 {
 			continue
 		}
-		for i, route := range s.inNeed(k) {
+		for i, route := range s.dependentRoutes(k) {
 			routes[route] = true
 			if i == 0 {
 				needed = append(needed, k)
 			}
-			if i == 0 || i < maxBlamed && s.needs(route, k) {
-				blamed = append(blamed, route)
+			if i == 0 || i < maxAffectedRoutes && s.needsBackend(route, k) {
+				affected = append(affected, route)
 			}
 		}
 	}
-	switch uses, owners := s.usesOf(keys...); {
+	switch uses, owners := s.authServerUses(keys...); {
 	case uses != nil:
-		t = &trouble{key: uses[0].Backend, Finding: *uses[0].Empty(len(uses) - 1 + len(routes))}
-		t.Graph, blamed = new(refOf(owners[0])), append(blamed, owners...)
+		t = &finding{key: uses[0].Backend, Finding: *uses[0].NoEndpointsFinding(len(uses) - 1 + len(routes))}
+		t.Graph, affected = new(refOf(owners[0])), append(affected, owners...)
 		if owners[0].Kind == record.KindListenerSet {
 			gateway, _, _ := s.state.ParentOf(owners[0])
 			t.Graph = new(refOf(gateway))
 		}
 	case needed != nil:
-		t = &trouble{key: needed[0], Finding: *problems.OfEmptyBackend(needed[0], refOf(blamed[0]), len(routes))}
-		first, _ := s.state.RouteStatus(blamed[0])
-		t.Hostnames, _ = head(first.Hostnames, 3)
+		t = &finding{key: needed[0], Finding: *problems.EmptyBackendFinding(needed[0], refOf(affected[0]), len(routes))}
+		first, _ := s.state.RouteStatus(affected[0])
+		t.Hostnames, _ = truncateList(first.Hostnames, 3)
 	default:
 		return nil
 	}
-	t.gateways = s.gatewaysOfAll(blamed)
+	t.gateways = s.gatewaysServing(affected)
 	return t
 }

@@ -18,16 +18,16 @@ const shopIsEmpty = "Error Service shop NoEndpoints"
 func toShop(port string) string { return "backendRefs: [{name: shop, port: " + port + "}]" }
 
 // rounds runs enough rounds for all events, and returns them sorted.
-func (w *world) rounds(a *announcer, box *mailbox) []string {
+func (w *world) rounds(a *eventSender, box *mailbox) []string {
 	box.events = nil
 	for range 5 {
-		w.announce(a)
+		w.sendEvents(a)
 	}
 	return slices.Sorted(slices.Values(box.events))
 }
 
 func TestEachUseOfAServiceGetsAnEvent(t *testing.T) {
-	w, box, a := newWorld(t), &mailbox{}, &announcer{}
+	w, box, a := newWorld(t), &mailbox{}, &eventSender{}
 	w.Writes, w.Cluster = func() bool { return true }, func(string) member.Source { return box }
 	ports := route("a", "a.example", toShop("80")) + route("b", "b.example", toShop("81"))
 	pods := strings.Replace(service("shop", true), "[{name: a, port: 80}]",
@@ -49,7 +49,7 @@ func TestEachUseOfAServiceGetsAnEvent(t *testing.T) {
 }
 
 func TestAWriterThatTakesOverAClusterSendsAllItsEvents(t *testing.T) {
-	const n = maxEvents + maxEvents/2
+	const n = maxEventsPerRound + maxEventsPerRound/2
 	p, box := newPodless(t, n), &mailbox{}
 	p.Cluster = func(string) member.Source { return nil }
 	p.rounds(&p.events, box)
@@ -66,7 +66,7 @@ func TestFindingsFollowATracingCollector(t *testing.T) {
 	for _, policy := range []string{"", tracedBy("shop"), ""} {
 		w.put("a", both, policy)
 		w.overview()
-		if found := len(w.backends.troubles) == 1; found != (policy != "") {
+		if found := len(w.backends.findings) == 1; found != (policy != "") {
 			t.Errorf("with the policy %q, the Service has a finding = %v", policy, found)
 		}
 	}
@@ -101,8 +101,8 @@ func TestRecoveredBackendsLeaveNothingBehind(t *testing.T) {
 		service("shop", false) + service("auth", true), service("shop", false) + service("auth", false)}) {
 		w.put("a", routes, services)
 		w.overview()
-		if b := w.backends; len(b.ofRoute) != left || len(b.events) != left || len(w.idle) != left {
-			t.Errorf("%d empty backends keep %+v and %v", left, b, w.idle)
+		if b := w.backends; len(b.byRoute) != left || len(b.events) != left || len(w.nonessential) != left {
+			t.Errorf("%d empty backends keep %+v and %v", left, b, w.nonessential)
 		}
 	}
 }

@@ -20,33 +20,34 @@ import (
 // Explainer says how Gateways answer a request.
 type Explainer = func(context.Context, api.ExplainQuery) ([]api.Explanation, error)
 
-// Explaining adds to the answers of an Explainer what the proxies' configuration does not tell: that clients refuse the
-// certificate, or that a login cannot succeed.
-func (s *Survey) Explaining(next Explainer) Explainer {
+// WrapExplainer returns an Explainer that adds to the answers of next the failures that the proxies' configuration does
+// not show: clients reject the certificate, or authentication cannot succeed.
+func (s *Survey) WrapExplainer(next Explainer) Explainer {
 	return func(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
 		all, err := next(ctx, q)
 		if err != nil {
 			return all, err
 		}
-		s.examining.Lock()
-		defer s.examining.Unlock()
+		s.examineMu.Lock()
+		defer s.examineMu.Unlock()
 		s.examine()
 		for i, e := range all {
-			guards := s.guardsIn(e)
-			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL), problems.OfGuards(s.state, e.Cluster, guards),
-				s.serverFailure(append(problems.ServersOfGuards(guards), s.filtersIn(e, q.URL)...)))
+			guards := s.accessPoliciesIn(e)
+			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL), problems.RemovedPasswordFinding(s.state, e.Cluster, guards),
+				s.authServerFailure(append(problems.PolicyAuthServers(guards), s.authFilterServers(e, q.URL)...)))
 		}
 		return all, nil
 	}
 }
 
-// certificateFailure returns why the client of a URL refuses the certificate, or nil. The caller holds s.examining.
+// certificateFailure returns why a client that requests u rejects the certificate, or nil. The caller holds
+// s.examineMu.
 func (s *Survey) certificateFailure(e api.Explanation, u *url.URL) *api.Finding {
 	if u.Scheme != "https" && u.Scheme != "tls" {
 		return nil
 	}
 	host := hostOf(u)
-	if _, err := netip.ParseAddr(host); err == nil { // a client sends no server name for an address
+	if _, err := netip.ParseAddr(host); err == nil { // Clients send no SNI for an IP address.
 		host = ""
 	}
 	return s.listenerFor(e, portOf(u), host).Failure(host, time.Now())
@@ -63,9 +64,9 @@ func portOf(u *url.URL) int {
 	return 443
 }
 
-// filtersIn returns the servers of the ExternalAuth filters that an explained request passes. The caller holds
-// s.examining.
-func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server) {
+// authFilterServers returns the authorization servers of the ExternalAuth filters that an explained request passes
+// through. The caller holds s.examineMu.
+func (s *Survey) authFilterServers(e api.Explanation, u *url.URL) (out []problems.AuthServer) {
 	if !slices.Contains(e.Requires, explain.Authorization) {
 		return nil
 	}
@@ -74,25 +75,26 @@ func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server
 	if e.RouteRef != nil {
 		bindings = s.state.Bindings(keyOf(*e.RouteRef))
 	} else {
-		bindings = problems.EntrancesOf(s.state, gateway)
+		bindings = problems.ListenerBindings(s.state, gateway)
 	}
 	for _, at := range bindings {
 		if at.Gateway == gateway && int(at.Port) == portOf(u) && cmp.Or(e.Listener, at.Listener) == at.Listener &&
 			(at.Hostname == "" || explain.MatchesDomain(at.Hostname, hostOf(u))) {
-			out = append(out, problems.ServersOfFilters(s.state, at)...)
+			out = append(out, problems.FilterAuthServers(s.state, at)...)
 		}
 	}
 	if e.RouteRef == nil {
 		return out
 	}
 	if route, _ := s.servedRoute("", keyOf(*e.RouteRef)); e.Rule < len(route.Rules) {
-		out = append(out, problems.ServersAmong(backendsOf(route.Rules[e.Rule]), route.Object)...)
+		out = append(out, problems.AuthServersAmong(backendsOf(route.Rules[e.Rule]), route.Object)...)
 	}
 	return out
 }
 
-// guardsIn returns the AccessPolicies that an explained request passes, in that order. The caller holds s.examining.
-func (s *Survey) guardsIn(e api.Explanation) (out []record.Attached) {
+// accessPoliciesIn returns the AccessPolicies that an explained request passes through, in order. The caller holds
+// s.examineMu.
+func (s *Survey) accessPoliciesIn(e api.Explanation) (out []record.Attached) {
 	for _, p := range e.Policies {
 		owner := keyOf(api.Ref{Cluster: e.Cluster, Kind: p.Owner.Kind, Namespace: p.Owner.Namespace, Name: p.Owner.Name})
 		served, _ := s.state.InEffect("", owner)
@@ -107,15 +109,15 @@ func (s *Survey) guardsIn(e api.Explanation) (out []record.Attached) {
 	return out
 }
 
-// listenerFor returns the listener whose certificates the client of a host gets, or the zero value. The caller holds
-// s.examining.
+// listenerFor returns the listener whose certificates are presented for a host and port, or the zero value. The caller
+// holds s.examineMu.
 func (s *Survey) listenerFor(e api.Explanation, port int, host string) (best problems.Listener) {
 	gateway := keyOf(api.Ref{Cluster: e.Cluster, Kind: "Gateway", Namespace: e.Namespace, Name: e.Gateway})
 	specific := func(hostname string) int { // an exact hostname wins over a wildcard of the same length
 		return 2*len(hostname) - strings.Count(hostname, "*")
 	}
 	for _, owner := range append(s.state.ListenerSetsOf(gateway), gateway) {
-		for _, l := range s.listening[owner].listeners {
+		for _, l := range s.listenerOwners[owner].listeners {
 			id := l.Name
 			if owner != gateway {
 				id = record.Join(owner.Namespace, owner.Name, l.Name)
@@ -130,5 +132,7 @@ func (s *Survey) listenerFor(e api.Explanation, port int, host string) (best pro
 	return best
 }
 
-// shortName returns the name that a listener has in its Gateway or ListenerSet.
-func shortName(listener string) string { return listener[strings.LastIndexByte(listener, '/')+1:] }
+// localListenerName returns the name that a listener has in its Gateway or ListenerSet.
+func localListenerName(listener string) string {
+	return listener[strings.LastIndexByte(listener, '/')+1:]
+}

@@ -136,8 +136,8 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 
 func TestStatusIsNotHealthyBeforeAllIsExamined(t *testing.T) {
 	w := newWorld(t)
-	for i := range batchesPerView*batch + 1 {
-		w.mark([]record.Key{{Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/", i)}})
+	for i := range batchesPerView*batchSize + 1 {
+		w.markChanged([]record.Key{{Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/", i)}})
 	}
 	for _, healthy := range []bool{false, true} {
 		v := api.View{Leader: "one"}
@@ -178,7 +178,7 @@ func TestRoutesSayWhatTheirRequestsGet(t *testing.T) {
 		w.put("a", c.manifests)
 		r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}
 		s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
-		r.Parents = statusview.ComposedParents(s, caughtUp)
+		r.Parents = statusview.ComposedParents(s, assumeConverged)
 		v := api.View{Routes: []api.Route{r}}
 		w.Annotate(&v, api.Query{})
 		got, failure := "", ""
@@ -234,13 +234,13 @@ func (m *mailbox) Notify(n member.Notice) {
 }
 
 func TestALastingFailureGetsOneEvent(t *testing.T) {
-	w, box, events, leads := newWorld(t), &mailbox{}, &announcer{}, true
+	w, box, events, leads := newWorld(t), &mailbox{}, &eventSender{}, true
 	w.Writes, w.Cluster = func() bool { return leads }, func(string) member.Source { return box }
 	rounds := func(when string, n int, want ...string) {
 		t.Helper()
 		box.events = nil
 		for range n {
-			w.announce(events)
+			w.sendEvents(events)
 		}
 		if !slices.Equal(box.events, want) {
 			t.Errorf("%s: events %q, want %q", when, box.events, want)
@@ -271,9 +271,9 @@ func BenchmarkFailures(b *testing.B) {
 	s.examineBatch()
 	for i := range 10000 {
 		k := record.Key{Namespace: fmt.Sprint("tenant-", i), Kind: record.KindListenerSet}
-		s.listening[k] = listening{listeners: []problems.Listener{{Certificates: []problems.Certificate{{Secret: k,
+		s.listenerOwners[k] = listenerOwner{listeners: []problems.Listener{{Certificates: []problems.Certificate{{Secret: k,
 			From: time.Now().Add(-time.Hour), Until: time.Now().Add(time.Hour)}}}}}
-		s.classify(k, time.Now())
+		s.classifyOwner(k, time.Now())
 	}
 	for b.Loop() {
 		s.AddFailures(&api.View{}, api.Query{OmitLive: true})

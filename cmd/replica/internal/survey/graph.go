@@ -14,33 +14,33 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// The bounds of a graph.
+// Limits on the size of a graph.
 const (
-	maxRoutes     = 25
-	maxSets       = 10 // besides those to which its routes are attached
-	maxAddresses  = 12
-	maxVersions   = 20
-	maxProxyNames = 12
-	maxEffective  = 8 // listeners for which the policies of each rule are listed
+	maxRoutes          = 25
+	maxListenerSets    = 10 // in addition to the ListenerSets that the graph's routes are attached to
+	maxAddresses       = 12
+	maxVersions        = 20
+	maxProxyNames      = 12
+	maxPolicyListeners = 8 // listeners for which the policies of each rule are listed
 )
 
-// drawing is a graph in the making.
-type drawing struct {
+// graphBuilder holds a graph while it is being built.
+type graphBuilder struct {
 	api.Graph
 	state    *assemble.State
 	source   Source
-	view     api.View // of the Gateways of the subject's cluster
+	view     api.View // lists the Gateways in the subject's cluster
 	proxies  map[string][]xds.Report
-	bindings []assemble.Binding // of the routes that were added
+	bindings []assemble.Binding // the bindings of the routes added so far
 }
 
-// Graph returns a Gateway or a route from the listeners to the pods.
+// Graph returns the traffic graph of a Gateway or a route, from the listeners to the pods.
 func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error) {
 	v, err := s.View(ctx, api.Query{Only: api.Gateways, Cluster: q.Cluster, OmitLive: true})
 	if err != nil {
 		return api.Graph{}, err
 	}
-	d := &drawing{state: s.State(), source: s.Source, view: v, proxies: map[string][]xds.Report{},
+	d := &graphBuilder{state: s.State(), source: s.Source, view: v, proxies: map[string][]xds.Report{},
 		Graph: api.Graph{Subject: api.Ref(q), Index: v.Index, Notice: v.Notice, Gateways: []api.GraphGateway{},
 			Routes: []api.GraphRoute{}, Backends: []api.GraphBackend{}}}
 	for _, p := range v.Proxies {
@@ -53,20 +53,20 @@ func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error)
 	}
 	k := keyOf(d.Subject)
 	if k.Kind == record.KindGateway {
-		d.drawGateway(k, s.outlineOf(k))
+		d.buildForGateway(k, s.outlineOf(k))
 		s.annotateGraph(&d.Graph)
 		return d.Graph, nil
 	}
 	routes, err := s.View(ctx, api.Query{Only: api.Routes, Cluster: q.Cluster, Namespace: q.Namespace, Name: q.Name})
 	if i := slices.IndexFunc(routes.Routes, func(r api.Route) bool { return r.Kind == q.Kind }); i >= 0 {
-		d.drawRoute(k, routes.Routes[i])
+		d.buildForRoute(k, routes.Routes[i])
 		s.annotateGraph(&d.Graph)
 	}
 	return d.Graph, err
 }
 
-// drawRoute draws a route with its parents. route is its entry in the view.
-func (d *drawing) drawRoute(k record.Key, route api.Route) {
+// buildForRoute adds a route and its parents to the graph. route is the route's entry in the view.
+func (d *graphBuilder) buildForRoute(k record.Key, route api.Route) {
 	s, ok := d.state.RouteStatus(k)
 	d.Found = ok
 	if !ok {
@@ -78,16 +78,16 @@ func (d *drawing) drawRoute(k record.Key, route api.Route) {
 		fleet = d.bindings[0].Gateway
 	}
 	if len(route.Parents) == 0 { // no status has been written yet
-		route.Parents = d.routeOf(k, s).Parents
+		route.Parents = d.describeRoute(k, s).Parents
 	}
 	d.addRoute(k, route, fleet, d.bindings)
 	for _, key := range gateways {
-		g, ok := d.gateway(key, s.Index, nil)
+		g, ok := d.describeGateway(key, s.Index, nil)
 		if !ok {
 			continue
 		}
 		attached := slices.DeleteFunc(slices.Clone(g.Listeners), func(l api.Listener) bool {
-			return !slices.Contains(d.Routes[0].Listeners, api.ListenerRef{Gateway: nameOf(key), Listener: l.Name})
+			return !slices.Contains(d.Routes[0].Listeners, api.ListenerRef{Gateway: namespacedName(key), Listener: l.Name})
 		})
 		if len(attached) > 0 {
 			g.Listeners, g.MoreListeners = attached, g.MoreListeners+len(g.Listeners)-len(attached)
@@ -96,61 +96,63 @@ func (d *drawing) drawRoute(k record.Key, route api.Route) {
 	}
 }
 
-// An outline is the part of a Gateway that its graph shows. Objects with a finding come first.
-type outline struct {
+// A graphOutline lists the routes and ListenerSets that the graph of a Gateway shows. Objects with a finding come
+// first.
+type graphOutline struct {
 	routes, sets []record.Key
-	routeCount   int // of all routes of the Gateway
+	routeCount   int // the total number of routes of the Gateway
 }
 
-func (s *Survey) outlineOf(gateway record.Key) outline {
-	troubles, version := s.current()
-	return s.outlines.get(version, gateway, func() outline {
-		state, others := s.State(), first[record.Key]{n: maxRoutes, compare: record.Key.Compare}
+func (s *Survey) outlineOf(gateway record.Key) graphOutline {
+	findings, version := s.currentFindings()
+	return s.outlines.get(version, gateway, func() graphOutline {
+		state, others := s.State(), topN[record.Key]{n: maxRoutes, compare: record.Key.Compare}
 		for route := range state.EachRouteOf(gateway) {
 			others.add(route)
 		}
-		routes, sets := troubled(gateway, troubles)
-		return outline{routes: appendNew(routes, others.values, maxRoutes),
-			sets: appendNew(sets, state.ListenerSetsOf(gateway), maxSets), routeCount: len(others.values) + others.more}
+		routes, sets := objectsWithFindings(gateway, findings)
+		return graphOutline{routes: appendUnique(routes, others.values, maxRoutes),
+			sets:       appendUnique(sets, state.ListenerSetsOf(gateway), maxListenerSets),
+			routeCount: len(others.values) + others.more}
 	})
 }
 
-// drawGateway draws a Gateway with its first routes and ListenerSets.
-func (d *drawing) drawGateway(k record.Key, o outline) {
+// buildForGateway adds a Gateway to the graph, with the routes and ListenerSets of its outline.
+func (d *graphBuilder) buildForGateway(k record.Key, o graphOutline) {
 	for _, route := range o.routes {
 		if s, ok := d.state.RouteStatus(route); ok {
 			here := slices.DeleteFunc(d.state.Bindings(route), func(b assemble.Binding) bool { return b.Gateway != k })
 			d.bindings = append(d.bindings, here...)
-			d.addRoute(route, d.routeOf(route, s), k, here)
+			d.addRoute(route, d.describeRoute(route, s), k, here)
 		}
 	}
 	d.MoreRoutes = max(0, o.routeCount-len(d.Routes))
 	const newest = ^uint64(0)
-	if g, ok := d.gateway(k, newest, slices.Clone(o.sets)); ok {
+	if g, ok := d.describeGateway(k, newest, slices.Clone(o.sets)); ok {
 		d.Found, d.Gateways = true, append(d.Gateways, g)
 	}
 }
 
-// troubled returns the first routes and ListenerSets of a Gateway that have a finding.
-func troubled(gateway record.Key, troubles []*trouble) (routes, sets []record.Key) {
-	found := first[*trouble]{n: maxFindings, compare: urgency}
-	for _, t := range troubles {
+// objectsWithFindings returns the routes and ListenerSets of a Gateway that have the most urgent findings.
+func objectsWithFindings(gateway record.Key, findings []*finding) (routes, sets []record.Key) {
+	found := topN[*finding]{n: maxFindings, compare: compareUrgency}
+	for _, t := range findings {
 		if slices.Contains(t.gateways, gateway) {
 			found.add(t)
 		}
 	}
 	for _, t := range found.values {
 		if t.key.Kind == record.KindListenerSet {
-			sets = appendNew(sets, []record.Key{t.key}, maxSets)
+			sets = appendUnique(sets, []record.Key{t.key}, maxListenerSets)
 		} else if t.Graph != nil && t.Graph.Kind != "Gateway" {
-			routes = appendNew(routes, []record.Key{keyOf(*t.Graph)}, maxRoutes)
+			routes = appendUnique(routes, []record.Key{keyOf(*t.Graph)}, maxRoutes)
 		}
 	}
 	return routes, sets
 }
 
-// appendNew appends the values that a list lacks, while it is shorter than a limit.
-func appendNew[T comparable](list, values []T, limit int) []T {
+// appendUnique appends each value that is not yet in list, until list has limit elements.
+func appendUnique[T comparable](list, values []T, limit int) []T {
 	for _, v := range values {
 		if len(list) >= limit {
 			break
@@ -162,9 +164,9 @@ func appendNew[T comparable](list, values []T, limit int) []T {
 	return list
 }
 
-// gateway returns a Gateway with some of its ListenerSets, and with those that have a route of the graph. index is that
-// of the graph's subject.
-func (d *drawing) gateway(k record.Key, index uint64, sets []record.Key) (api.GraphGateway, bool) {
+// describeGateway returns the graph node of a Gateway. It includes the given ListenerSets, and every ListenerSet that a
+// route of the graph is attached to. index is the index of the graph's subject.
+func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record.Key) (api.GraphGateway, bool) {
 	i := slices.IndexFunc(d.view.Gateways, func(g api.Gateway) bool {
 		return g.Namespace == k.Namespace && g.Name == k.Name
 	})
@@ -173,23 +175,23 @@ func (d *drawing) gateway(k record.Key, index uint64, sets []record.Key) (api.Gr
 	}
 	fleet := fleetOf(k)
 	g := api.GraphGateway{Gateway: d.view.Gateways[i]}
-	g.Versions = versionsOf(d.proxies[fleet], d.source.Due(fleet, index))
+	g.Versions = proxyVersions(d.proxies[fleet], d.source.RequiredIndex(fleet, index))
 	served, _ := d.state.InEffect(fleet, k)
 	if r, ok := served.Value.(*record.Gateway); ok {
-		g.Policies = d.policies(explain.PoliciesOf(r.Object, r.Policies))
+		g.Policies = d.describePolicies(explain.PoliciesOf(r.Object, r.Policies))
 	}
 	for _, b := range d.bindings {
 		if b.Gateway == k && b.Set != nil {
-			sets = appendNew(sets, []record.Key{*b.Set}, maxSets+maxRoutes)
+			sets = appendUnique(sets, []record.Key{*b.Set}, maxListenerSets+maxRoutes)
 		}
 	}
 	for _, set := range sets {
 		s, _ := d.state.ListenerSetStatus(set)
-		listeners, _ := listenersOf(set, s)
+		listeners, _ := listenerSetListeners(set, s)
 		g.Listeners = slices.Concat(g.Listeners, listeners)
 		served, _ := d.state.InEffect(fleet, set)
 		if r, ok := served.Value.(*record.ListenerSet); ok {
-			g.Policies = append(g.Policies, d.policies(explain.PoliciesOf(r.Object, r.Policies))...)
+			g.Policies = append(g.Policies, d.describePolicies(explain.PoliciesOf(r.Object, r.Policies))...)
 		}
 	}
 	listeners, _ := d.state.SizeOf(k)
@@ -197,15 +199,15 @@ func (d *drawing) gateway(k record.Key, index uint64, sets []record.Key) (api.Gr
 	return g, true
 }
 
-// versionsOf groups proxies by their state and by what they have acknowledged, the oldest first.
-func versionsOf(proxies []xds.Report, due uint64) []api.ProxyVersion {
+// proxyVersions groups proxies by their state and their ACKed index, with the oldest index first.
+func proxyVersions(proxies []xds.Report, due uint64) []api.ProxyVersion {
 	var out []api.ProxyVersion
 	for _, p := range proxies {
 		state, why := api.ProxyState(p)
 		i := slices.IndexFunc(out, func(v api.ProxyVersion) bool { return v.State == state && v.Acked == p.Acked })
 		if i < 0 {
 			i = len(out)
-			out = append(out, api.ProxyVersion{Acked: p.Acked, State: state, Why: clip(why),
+			out = append(out, api.ProxyVersion{Acked: p.Acked, State: state, Why: truncateText(why),
 				HasSubject: p.Acked >= due})
 		}
 		out[i].Count++
@@ -214,12 +216,12 @@ func versionsOf(proxies []xds.Report, due uint64) []api.ProxyVersion {
 		}
 	}
 	slices.SortStableFunc(out, func(a, b api.ProxyVersion) int { return cmp.Compare(a.Acked, b.Acked) })
-	out, _ = head(out, maxVersions)
+	out, _ = truncateList(out, maxVersions)
 	return out
 }
 
-// routeOf describes a route without asking the leader for its status.
-func (d *drawing) routeOf(k record.Key, s assemble.RouteStatus) api.Route {
+// describeRoute describes a route without asking the leader for its status.
+func (d *graphBuilder) describeRoute(k record.Key, s assemble.RouteStatus) api.Route {
 	ref := refOf(k)
 	out := api.Route{Cluster: ref.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name,
 		Hostnames: append([]string{}, s.Hostnames...), Generation: s.Object.Generation, Index: s.Index}
@@ -227,7 +229,7 @@ func (d *drawing) routeOf(k record.Key, s assemble.RouteStatus) api.Route {
 		out.RolledBack = s.Pending
 	}
 	out.Parents = statusview.ComposedParents(s, func(fleet string) (c status.Convergence) {
-		due := d.source.Due(fleet, s.Index)
+		due := d.source.RequiredIndex(fleet, s.Index)
 		for _, p := range d.proxies[fleet] {
 			c.Counted++
 			if p.Acked >= due {
@@ -239,10 +241,10 @@ func (d *drawing) routeOf(k record.Key, s assemble.RouteStatus) api.Route {
 	return out
 }
 
-// policies adds their conditions to policies.
-func (d *drawing) policies(all []explain.Policy) (out []api.GraphPolicy) {
+// describePolicies returns the given policies together with their conditions.
+func (d *graphBuilder) describePolicies(all []explain.Policy) (out []api.GraphPolicy) {
 	for _, p := range all {
-		if p.Global { // The version that is in force is a valid one.
+		if p.Global { // The version of a global policy that is in force is always valid.
 			out = append(out, api.GraphPolicy{Policy: p, Conditions: []api.Condition{}})
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 // hostCounts counts routes by host, for each Gateway and ListenerSet.
 type hostCounts map[record.Key]map[problems.Host]int
 
-// add changes the count of a host, and removes what is then empty.
+// add adds n to the count of a host, and removes entries that become empty.
 func (c hostCounts) add(h problems.Host, n int) {
 	if c[h.Owner] == nil {
 		c[h.Owner] = map[problems.Host]int{}
@@ -26,25 +26,27 @@ func (c hostCounts) add(h problems.Host, n int) {
 	}
 }
 
-func (c hostCounts) of(owner record.Key) []problems.Host { return slices.Collect(maps.Keys(c[owner])) }
-
-// omits reports whether the certificates of a listener leave out a host.
-func (l listening) omits(h problems.Host) bool {
-	return slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.Omits(h) })
+func (c hostCounts) hostsOf(owner record.Key) []problems.Host {
+	return slices.Collect(maps.Keys(c[owner]))
 }
 
-// examineHosts brings the hosts of a route up to date. The caller holds s.examining.
+// omitsHost reports whether the certificates of any listener fail to cover a host.
+func (l listenerOwner) omitsHost(h problems.Host) bool {
+	return slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.LacksCertFor(h) })
+}
+
+// examineHosts updates the recorded hosts of a route. The caller holds s.examineMu.
 func (s *Survey) examineHosts(route record.Key) {
 	if route.Kind != record.KindRoute {
 		return
 	}
-	before, after := s.hostsOf[route], problems.HostsOf(s.state, route)
+	before, after := s.routeHosts[route], problems.HostsOf(s.state, route)
 	if slices.Equal(before, after) {
 		return
 	}
-	s.hostsOf[route] = after
+	s.routeHosts[route] = after
 	if after == nil {
-		delete(s.hostsOf, route)
+		delete(s.routeHosts, route)
 	}
 	for _, h := range before {
 		s.countHost(h, -1)
@@ -56,21 +58,21 @@ func (s *Survey) examineHosts(route record.Key) {
 
 func (s *Survey) countHost(h problems.Host, n int) {
 	s.hosts.add(h, n)
-	if s.listening[h.Owner].omits(h) {
-		s.omitted.add(h, n)
+	if s.listenerOwners[h.Owner].omitsHost(h) {
+		s.omittedHosts.add(h, n)
 		s.revision++
-		delete(s.suspect, h.Owner)
-		s.classify(h.Owner, time.Now())
+		delete(s.flaggedOwners, h.Owner)
+		s.classifyOwner(h.Owner, time.Now())
 	}
 }
 
-// findOmitted compares all hosts of a Gateway or a ListenerSet with its certificates. s.omitted must have no
-// entry for it.
-func (s *Survey) findOmitted(owner record.Key) {
-	l := s.listening[owner]
+// findOmittedHosts records the hosts of a Gateway or a ListenerSet that its certificates do not cover. s.omittedHosts
+// must have no entry for owner.
+func (s *Survey) findOmittedHosts(owner record.Key) {
+	l := s.listenerOwners[owner]
 	for h, n := range s.hosts[owner] {
-		if l.omits(h) {
-			s.omitted.add(h, n)
+		if l.omitsHost(h) {
+			s.omittedHosts.add(h, n)
 		}
 	}
 }

@@ -15,9 +15,9 @@ type filterSpec struct {
 	RequestMirror, ExternalAuth struct{ BackendRef *backendRef }
 }
 
-// idleBackends returns the backends of a route that no answer depends on: those with the weight 0, and mirrors. It
-// returns none if the record lacks the spec.
-func (s Source) idleBackends(route record.Key) ([]record.Key, error) {
+// nonessentialBackends returns the backends of a route that no response depends on: backends with weight 0, and
+// mirrors. It returns nil if the record lacks the spec.
+func (s Source) nonessentialBackends(route record.Key) ([]record.Key, error) {
 	var spec struct {
 		Rules []struct {
 			BackendRefs []backendRef
@@ -56,41 +56,42 @@ func (s Source) idleBackends(route record.Key) ([]record.Key, error) {
 	}), nil
 }
 
-// needs reports whether the answers of a route depend on one of its backends. It is asked only about backends without
-// endpoints, and reads each version of a route once. The caller holds s.examining.
-func (s *Survey) needs(route, backend record.Key) bool {
+// needsBackend reports whether the responses of a route depend on the given backend. It is called only for backends
+// without endpoints, and reads each version of a route once. The caller holds s.examineMu.
+func (s *Survey) needsBackend(route, backend record.Key) bool {
 	served, _ := s.state.InEffect("", route)
-	known := s.idle[route]
+	known := s.nonessential[route]
 	if known.hash != served.Hash {
-		idle, err := s.idleBackends(route)
-		if err != nil { // All of its backends count as needed, until its next examination reads it again.
-			s.mark([]record.Key{route})
+		idle, err := s.nonessentialBackends(route)
+		if err != nil { // Treat all backends as needed until the route is examined again.
+			s.markChanged([]record.Key{route})
 		}
-		known = idleOf{served.Hash, idle}
-		s.idle[route] = known
+		known = nonessentialEntry{served.Hash, idle}
+		s.nonessential[route] = known
 	}
 	return !slices.Contains(known.backends, backend) && !problems.IsOverruled(s.state, route)
 }
 
-// idleOf holds the idle backends of one version of a route.
-type idleOf struct {
+// nonessentialEntry caches the result of nonessentialBackends for one version of a route.
+type nonessentialEntry struct {
 	hash     string
 	backends []record.Key
 }
 
-// inNeed returns the routes that refer to a backend, from the first whose answers depend on it. Only those up to that
-// one are read. It notes that the trouble of the backend depends on all of the routes. The caller holds s.examining.
-func (s *Survey) inNeed(backend record.Key) []record.Key {
+// dependentRoutes returns the routes that refer to a backend, starting at the first route whose responses depend on it.
+// The later routes are not read, so they may not depend on the backend. dependentRoutes also records that the backend's
+// finding depends on every route that refers to it. The caller holds s.examineMu.
+func (s *Survey) dependentRoutes(backend record.Key) []record.Key {
 	all := s.state.AllRoutesTo(backend)
 	ref := problems.BackendRef(backend)
 	for _, route := range all {
-		s.backends.ofRoute.Add(route, ref)
+		s.backends.byRoute.Add(route, ref)
 	}
-	if _, n := s.state.RoutesTo(backend); n == 0 { // No Gateway serves it.
+	if _, n := s.state.RoutesTo(backend); n == 0 { // No Gateway uses the backend.
 		return nil
 	}
 	for i, route := range all {
-		if s.needs(route, backend) {
+		if s.needsBackend(route, backend) {
 			return all[i:]
 		}
 	}

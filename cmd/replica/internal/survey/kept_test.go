@@ -92,7 +92,7 @@ func (w *world) readAll(s *Survey) string {
 	overview, _ := s.Overview(w.t.Context(), api.OverviewQuery{})
 	graph, _ := s.Graph(w.t.Context(), api.GraphQuery{Cluster: "a", Kind: "Gateway", Namespace: "default", Name: "gw"})
 	hits, _ := s.Search(w.t.Context(), api.SearchQuery{Text: "example"})
-	notices, _ := s.notices()
+	notices, _ := s.currentEvents()
 	events := map[string]string{}
 	for id, n := range notices {
 		events[fmt.Sprint(id)] = n.Text
@@ -125,7 +125,7 @@ func TestKeptFindingsAreCurrent(t *testing.T) {
 					did += "; " + w.randomStep(t, r, clusters)
 				}
 				fresh := &Survey{Source: w.Source}
-				fresh.mark(slices.Collect(maps.Keys(w.contents)))
+				fresh.markChanged(slices.Collect(maps.Keys(w.contents)))
 				if diff := cmp.Diff(w.readAll(fresh), w.readAll(&w.Survey)); diff != "" {
 					t.Fatalf("seed %d, step %d (%.1200s): -new +kept\n%s", seed, step, did, diff)
 				}
@@ -168,8 +168,8 @@ func (w *world) randomStep(t *testing.T, r *rand.Rand, clusters map[string]map[s
 	case n < 19:
 		return w.rebuild(r)
 	case n < 21:
-		for i := range batch + batch/2 { // Each batch then takes only some of the real changes.
-			w.mark([]record.Key{{Kind: record.KindNamespace, Name: fmt.Sprint("gone-", i)}})
+		for i := range batchSize + batchSize/2 { // Each batch then takes only some of the real changes.
+			w.markChanged([]record.Key{{Kind: record.KindNamespace, Name: fmt.Sprint("gone-", i)}})
 		}
 		return "a backlog"
 	case n < 33:
@@ -238,7 +238,7 @@ func TestAClockThatIsSetBackEndsAnExpiry(t *testing.T) {
 type podless struct {
 	*world
 	manifests string
-	events    announcer
+	events    eventSender
 }
 
 func newPodless(t testing.TB, n int) *podless {
@@ -273,7 +273,7 @@ func (p *podless) refreshAll() {
 	p.refresh()
 	p.outlineOf(gatewayOf("a/default/gw"))
 	_, _ = p.Search(p.t.Context(), api.SearchQuery{Text: "s1.example"})
-	p.announce(&p.events)
+	p.sendEvents(&p.events)
 	p.Count(func(_, _, _ string) {})
 }
 
@@ -290,7 +290,7 @@ func allocated(f func()) (objects, bytes uint64) {
 func TestCostOfReadersFollowsTheChange(t *testing.T) {
 	costs := func(n int) map[string]uint64 {
 		p, out := newPodless(t, n), map[string]uint64{}
-		for range n/maxEvents + 2 { // Send all events.
+		for range n/maxEventsPerRound + 2 { // Send all events.
 			p.refreshAll()
 		}
 		_, out["bytes at rest"] = allocated(p.refreshAll)

@@ -4,17 +4,17 @@ package survey
 
 import "sync"
 
-// maxMemos bounds the values of a memo, because their keys may come from queries.
-const maxMemos = 32
+// maxMemoEntries limits the size of a memo, because its keys may come from queries.
+const maxMemoEntries = 32
 
-// A memo keeps computed values for as long as their input has the same version. Readers must not modify the values.
+// A memo caches computed values until the version of their input changes. Readers must not modify the values.
 type memo[K comparable, V any] struct {
 	mu      sync.Mutex
 	version uint64
 	values  map[K]V
 }
 
-// get returns the value of a key, and computes the value only if the memo has none of this version.
+// get returns the value for a key. It calls compute only if no value is cached for this version.
 func (m *memo[K, V]) get(version uint64, k K, compute func() V) V {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -22,7 +22,7 @@ func (m *memo[K, V]) get(version uint64, k K, compute func() V) V {
 	if known && version == m.version {
 		return v
 	}
-	if m.values == nil || version != m.version || len(m.values) == maxMemos {
+	if m.values == nil || version != m.version || len(m.values) == maxMemoEntries {
 		m.version, m.values = version, map[K]V{}
 	}
 	v = compute()

@@ -119,7 +119,7 @@ func (w *world) seen() (findings []string, requests string) {
 	slices.Sort(findings)
 	r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}
 	s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
-	r.Parents = statusview.ComposedParents(s, caughtUp)
+	r.Parents = statusview.ComposedParents(s, assumeConverged)
 	v := api.View{Routes: []api.Route{r}}
 	w.Annotate(&v, api.Query{})
 	if len(r.Parents) > 0 {
@@ -172,7 +172,7 @@ func TestMistakesComeAndGo(t *testing.T) {
 // explained returns the failure that explain knows for a request to the Gateway secure.
 func (w *world) explained() string {
 	u := &url.URL{Scheme: "http", Host: "shop.example:81"}
-	answers, err := w.Explaining(func(context.Context, api.ExplainQuery) ([]api.Explanation, error) {
+	answers, err := w.WrapExplainer(func(context.Context, api.ExplainQuery) ([]api.Explanation, error) {
 		a, err := explain.Gateway(w.served, keyOf(api.Ref{Cluster: "a", Kind: "Gateway", Namespace: "default",
 			Name: "secure"}), explain.Probe{URL: u, Method: "GET"})
 		e := api.Explanation{Cluster: "a", Namespace: "default", Gateway: "secure", Listener: a.Listener,

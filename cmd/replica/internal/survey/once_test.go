@@ -32,13 +32,13 @@ func (w *world) leaderView(context.Context, api.Query) (api.View, error) {
 			if !ok {
 				continue
 			}
-			listeners, own := listenersOf(k, s)
+			listeners, own := listenerSetListeners(k, s)
 			v.ListenerSets = append(v.ListenerSets, api.ListenerSet{Cluster: r.Cluster, Namespace: r.Namespace,
 				Name: r.Name, Conditions: own, Listeners: listeners})
 		case record.KindRoute:
 			s, _ := w.served.RouteStatus(k)
 			v.Routes = append(v.Routes, api.Route{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name,
-				Parents: statusview.ComposedParents(s, caughtUp)})
+				Parents: statusview.ComposedParents(s, assumeConverged)})
 		default:
 			s, _ := w.served.PolicyStatus(k)
 			v.Policies = append(v.Policies, api.Policy{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace,

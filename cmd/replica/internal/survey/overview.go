@@ -10,11 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The bounds of an overview.
+// Limits on the size of an overview.
 const (
 	maxFindings = 100
 	maxClusters = 500
-	maxGateways = 600 // of all clusters together, in equal shares
+	maxGateways = 600 // in total, divided equally among the clusters
 )
 
 // Overview returns the state of the member clusters that a query selects.
@@ -23,31 +23,31 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 	if err != nil {
 		return api.Overview{}, err
 	}
-	ranked, page, unchecked := s.rank(v, q.Cluster)
+	ranked, page, unchecked := s.rankFindings(v, q.Cluster)
 	state, totals := s.State(), v.Totals()
 	if all := state.RouteCount(); v.RouteCount == nil { // only a leader knows which routes are live
-		totals.Routes = api.Count{Good: max(0, all-ranked.routes), Total: all}
+		totals.Routes = api.Count{Good: max(0, all-ranked.badRoutes), Total: all}
 	}
 	out := api.Overview{Index: v.Index, Time: v.Knowledge.Time, Leader: v.Leader, Notice: v.Notice, Edge: v.Edge,
 		Unchecked: unchecked, ClusterCount: totals.Clusters, Gateways: totals.Gateways, Routes: totals.Routes,
 		Proxies: totals.Proxies, Replicas: totals.Replicas, Tally: page.tally, Findings: slices.Clone(page.findings),
 		MoreFindings: page.more}
-	clusters := summarize(state, v, totals.Fleets, ranked)
+	clusters := summarizeClusters(state, v, totals.Fleets, ranked)
 	if q.Cluster != "" {
 		clusters = slices.DeleteFunc(clusters, func(c api.ClusterSummary) bool { return c.Name != q.Cluster })
 	}
-	out.Clusters, out.MoreClusters = head(clusters, maxClusters)
+	out.Clusters, out.MoreClusters = truncateList(clusters, maxClusters)
 	for i := range out.Clusters {
 		c := &out.Clusters[i]
-		c.Gateways, c.MoreGateways = head(c.Gateways, maxGateways/len(out.Clusters))
+		c.Gateways, c.MoreGateways = truncateList(c.Gateways, maxGateways/len(out.Clusters))
 	}
 	return out, nil
 }
 
-func viewTroubles(v api.View) (out []*trouble) {
+func viewFindings(v api.View) (out []*finding) {
 	for _, f := range v.Findings() {
-		t := &trouble{Finding: f}
-		t.Message = clip(f.Message)
+		t := &finding{Finding: f}
+		t.Message = truncateText(f.Message)
 		if f.Graph != nil {
 			t.gateways = []record.Key{keyOf(*f.Graph)}
 		}
@@ -56,8 +56,10 @@ func viewTroubles(v api.View) (out []*trouble) {
 	return out
 }
 
-// summarize returns all member clusters with their Gateways, the worst first. proxies is by fleet.
-func summarize(state *assemble.State, v api.View, proxies map[string]api.Count, ranked *ranking) []api.ClusterSummary {
+// summarizeClusters returns all member clusters with their Gateways, the least healthy first. proxies is keyed by
+// fleet.
+func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api.Count,
+	ranked *ranking) []api.ClusterSummary {
 	clusters := map[string]*api.ClusterSummary{}
 	cluster := func(name string) *api.ClusterSummary {
 		if clusters[name] == nil { // only the leader knows the state of clusters
@@ -86,16 +88,18 @@ func summarize(state *assemble.State, v api.View, proxies map[string]api.Count, 
 	var out []api.ClusterSummary
 	for _, name := range slices.Sorted(maps.Keys(clusters)) {
 		c := clusters[name]
-		slices.SortStableFunc(c.Gateways, func(a, b api.GatewaySummary) int { return grade(a.Tally) - grade(b.Tally) })
+		slices.SortStableFunc(c.Gateways, func(a, b api.GatewaySummary) int {
+			return severityRank(a.Tally) - severityRank(b.Tally)
+		})
 		out = append(out, *c)
 	}
-	slices.SortStableFunc(out, func(a, b api.ClusterSummary) int { return grade(a.Tally) - grade(b.Tally) })
+	slices.SortStableFunc(out, func(a, b api.ClusterSummary) int { return severityRank(a.Tally) - severityRank(b.Tally) })
 	return out
 }
 
-// grade orders what has errors before what has warnings, and that before the rest. The numbers do not matter, so that
-// the order rarely changes while somebody looks at it.
-func grade(t api.Tally) int {
+// severityRank returns a sort key: 0 for a tally with errors, 1 for a tally with only warnings, and 2 otherwise. It
+// ignores the counts, so that the order rarely changes while a user looks at it.
+func severityRank(t api.Tally) int {
 	switch {
 	case t.Errors > 0:
 		return 0

@@ -12,96 +12,98 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A ranking is what overviews show of the findings. It lasts until a finding comes, goes or changes: most changes of
-// configuration alter none.
+// A ranking holds the findings in the form that overviews show. It stays valid until a finding appears, disappears or
+// changes. Most configuration changes affect no finding.
 type ranking struct {
-	from     rankingInput
-	troubles []*trouble // each cause once
-	routes   int        // that have a trouble, before causes are folded
-	clusters map[string]api.Tally
-	gateways map[record.Key]api.Tally
-	pages    map[string]page // by cluster, "" = all; guarded by Survey.examining
+	input     rankingInput
+	findings  []*finding // one finding per root cause
+	badRoutes int        // the number of routes with a finding, before grouping by cause
+	clusters  map[string]api.Tally
+	gateways  map[record.Key]api.Tally
+	pages     map[string]findingPage // by cluster, or "" for all; guarded by Survey.examineMu
 }
 
-// rankingInput is all that a ranking follows from.
+// rankingInput holds everything that a ranking is computed from.
 type rankingInput struct {
-	version  uint64 // of the findings of the Survey
-	ofView   []*trouble
-	problems []api.Problem
+	version      uint64 // the version of the Survey's findings
+	viewFindings []*finding
+	problems     []api.Problem
 }
 
-// A page has the most urgent findings of some clusters, and counts all of them.
-type page struct {
+// A findingPage holds the most urgent findings of one or all clusters, and a count of all their findings.
+type findingPage struct {
 	findings []api.Finding
 	tally    api.Tally
 	more     int
 }
 
-// rank returns the ranking of the findings of a view and of the Survey, with its page for a cluster, "" = all. It also
-// returns the number of records that have not been examined yet.
-func (s *Survey) rank(v api.View, cluster string) (r *ranking, p page, unchecked int) {
-	ofView := viewTroubles(v)
-	s.examining.Lock()
-	defer s.examining.Unlock()
+// rankFindings ranks the findings of a view together with the Survey's findings. It returns the ranking, its page for a
+// cluster ("" means all clusters), and the number of records that have not been examined yet.
+func (s *Survey) rankFindings(v api.View, cluster string) (r *ranking, p findingPage, unchecked int) {
+	fromView := viewFindings(v)
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	unchecked = s.examine()
 	now := time.Now()
-	from := rankingInput{version: s.update(now), ofView: ofView, problems: v.Problems}
-	if s.ranking == nil || !reflect.DeepEqual(s.ranking.from, from) {
-		own := slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.troubles))
-		own = slices.DeleteFunc(own, func(t *trouble) bool { return v.Repeats(t.Finding) })
+	from := rankingInput{version: s.updateFindings(now), viewFindings: fromView, problems: v.Problems}
+	if s.ranking == nil || !reflect.DeepEqual(s.ranking.input, from) {
+		own := slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.statusFindings))
+		own = slices.DeleteFunc(own, func(t *finding) bool { return v.Repeats(t.Finding) })
 		s.ranking = newRanking(from, own)
 	}
-	return s.ranking, s.ranking.page(cluster), unchecked
+	return s.ranking, s.ranking.pageFor(cluster), unchecked
 }
 
-func newRanking(from rankingInput, own []*trouble) *ranking {
-	r := &ranking{from: from, troubles: once(slices.Concat(own, from.ofView)), clusters: map[string]api.Tally{},
-		gateways: map[record.Key]api.Tally{}, pages: map[string]page{}}
+func newRanking(from rankingInput, own []*finding) *ranking {
+	r := &ranking{input: from, findings: groupByCause(slices.Concat(own, from.viewFindings)),
+		clusters: map[string]api.Tally{},
+		gateways: map[record.Key]api.Tally{}, pages: map[string]findingPage{}}
 	for _, t := range own {
 		if t.key.Kind == record.KindRoute {
-			r.routes++
+			r.badRoutes++
 		}
 	}
-	for _, t := range r.troubles {
+	for _, t := range r.findings {
 		if t.Subject.Cluster != "" {
-			count(r.clusters, t.Subject.Cluster, t)
+			addToTally(r.clusters, t.Subject.Cluster, t)
 		}
 		for _, g := range t.gateways {
-			count(r.gateways, g, t)
+			addToTally(r.gateways, g, t)
 		}
 	}
 	return r
 }
 
-func count[K comparable](tallies map[K]api.Tally, k K, t *trouble) {
+func addToTally[K comparable](tallies map[K]api.Tally, k K, t *finding) {
 	tally := tallies[k]
 	tally.Add(t.Severity)
 	tallies[k] = tally
 }
 
-func (r *ranking) page(cluster string) page {
-	if _, troubled := r.clusters[cluster]; cluster != "" && !troubled { // a query can name anything, and is not kept
-		return page{findings: []api.Finding{}}
+func (r *ranking) pageFor(cluster string) findingPage {
+	// A query can name any cluster, so do not cache this page.
+	if _, hasFindings := r.clusters[cluster]; cluster != "" && !hasFindings {
+		return findingPage{findings: []api.Finding{}}
 	}
 	p, known := r.pages[cluster]
 	if known {
 		return p
 	}
-	var troubles []*trouble
-	for _, t := range r.troubles {
+	var selected []*finding
+	for _, t := range r.findings {
 		if cluster == "" || t.Subject.Cluster == cluster {
-			troubles = append(troubles, t)
+			selected = append(selected, t)
 			p.tally.Add(t.Severity)
 		}
 	}
-	p.findings = mostUrgent(troubles)
-	p.more = len(troubles) - len(p.findings)
+	p.findings = mostUrgent(selected)
+	p.more = len(selected) - len(p.findings)
 	r.pages[cluster] = p
 	return p
 }
 
-// urgency orders troubles by severity, then by their kinds, and then has the newest first.
-func urgency(a, b *trouble) int {
+// compareUrgency orders findings by severity, then by how much they affect, and then newest first.
+func compareUrgency(a, b *finding) int {
 	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), a.rank()-b.rank(), cmp.Compare(b.index, a.index)); c != 0 {
 		return c
 	}
@@ -109,28 +111,28 @@ func urgency(a, b *trouble) int {
 		strings.Compare(a.Subject.Name, b.Subject.Name), strings.Compare(a.Message, b.Message))
 }
 
-// indirect returns 1 for a trouble that lets no request fail by itself, and 0 for the others.
-func indirect(t *trouble) int { return min(1, max(0, t.rank())) }
+// indirectRank returns 1 for a finding that makes no request fail by itself, and 0 for any other finding.
+func indirectRank(t *finding) int { return min(1, max(0, t.rank())) }
 
-func (t *trouble) rank() int { return t.facts().Rank() }
+func (t *finding) rank() int { return t.rootCauseInput().Rank() }
 
-// mostUrgent returns the first findings. Clusters take turns within a severity, so that a thousand broken routes in one
-// do not hide the only one in another.
-func mostUrgent(troubles []*trouble) []api.Finding {
-	clusters := map[string]*first[*trouble]{}
-	for _, t := range troubles {
+// mostUrgent returns up to maxFindings findings, the most urgent first. Clusters take turns within a severity, so that
+// a thousand broken routes in one cluster do not hide the only broken route in another.
+func mostUrgent(findings []*finding) []api.Finding {
+	clusters := map[string]*topN[*finding]{}
+	for _, t := range findings {
 		if clusters[t.Subject.Cluster] == nil {
-			clusters[t.Subject.Cluster] = &first[*trouble]{n: maxFindings, compare: urgency}
+			clusters[t.Subject.Cluster] = &topN[*finding]{n: maxFindings, compare: compareUrgency}
 		}
 		clusters[t.Subject.Cluster].add(t)
 	}
 	type turn struct {
-		*trouble
+		*finding
 		round int
 	}
-	chosen := first[turn]{n: maxFindings, compare: func(a, b turn) int {
-		return cmp.Or(strings.Compare(a.Severity, b.Severity), indirect(a.trouble)-indirect(b.trouble), a.round-b.round,
-			urgency(a.trouble, b.trouble))
+	chosen := topN[turn]{n: maxFindings, compare: func(a, b turn) int {
+		return cmp.Or(strings.Compare(a.Severity, b.Severity), indirectRank(a.finding)-indirectRank(b.finding),
+			a.round-b.round, compareUrgency(a.finding, b.finding))
 	}}
 	for _, c := range clusters {
 		for round, t := range c.values {

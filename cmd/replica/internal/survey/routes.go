@@ -12,29 +12,29 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// examineRules brings s.failing up to date for a route. The caller holds s.examining.
+// examineRules updates s.ruleFailures for a route. The caller holds s.examineMu.
 func (s *Survey) examineRules(k record.Key) {
 	if k.Kind != record.KindRoute {
 		return
 	}
-	before := s.failing[k]
-	delete(s.failing, k) // also if the rest panics
-	if f := problems.OfRules(s.state, k); f != nil {
+	before := s.ruleFailures[k]
+	delete(s.ruleFailures, k) // Delete first, in case the code below panics.
+	if f := problems.RuleFinding(s.state, k); f != nil {
 		status, _ := s.state.RouteStatus(k)
-		t := &trouble{Finding: *f, key: k, gateways: gatewaysOf(k, status)}
+		t := &finding{Finding: *f, key: k, gateways: gatewaysOf(k, status)}
 		t.Graph = new(refOf(k))
-		t.Hostnames, _ = head(status.Hostnames, 3)
-		s.failing[k] = t
+		t.Hostnames, _ = truncateList(status.Hostnames, 3)
+		s.ruleFailures[k] = t
 	}
-	if !reflect.DeepEqual(before, s.failing[k]) {
+	if !reflect.DeepEqual(before, s.ruleFailures[k]) {
 		s.revision++
 	}
 }
 
-// failingRules returns the troubles in s.failing, each cause once. The caller holds s.examining.
-func (s *Survey) failingRules() []*trouble {
-	first := map[api.Ref]*trouble{} // a policy of a listener is the subject for all of its routes
-	for _, t := range s.failing {
+// failingRules returns the findings in s.ruleFailures, one per subject. The caller holds s.examineMu.
+func (s *Survey) failingRules() []*finding {
+	first := map[api.Ref]*finding{} // All routes of a listener can have the listener's policy as their subject.
+	for _, t := range s.ruleFailures {
 		if other := first[t.Subject]; other == nil || t.key.Compare(other.key) < 0 {
 			first[t.Subject] = t
 		}
@@ -42,32 +42,32 @@ func (s *Survey) failingRules() []*trouble {
 	return slices.Collect(maps.Values(first))
 }
 
-// routeFailure returns why requests fail that reach a route through some of its bindings, if no condition of the route
-// says so; otherwise nil. The caller holds s.examining.
+// routeFailure returns why requests fail when they reach a route through the given bindings. It returns nil if they do
+// not fail, or if a condition of the route already reports the failure. The caller holds s.examineMu.
 func (s *Survey) routeFailure(route record.Key, bindings []assemble.Binding) *api.Finding {
-	s.refresh(route)
-	if s.failing[route] != nil {
-		if f := problems.OfRulesAt(s.state, route, bindings); f != nil {
+	s.examineIfChanged(route)
+	if s.ruleFailures[route] != nil {
+		if f := problems.RuleFindingAt(s.state, route, bindings); f != nil {
 			return f
 		}
 	}
-	var servers []problems.Server
+	var servers []problems.AuthServer
 	for _, at := range bindings {
-		servers = append(servers, problems.ServersAt(s.state, at)...)
+		servers = append(servers, problems.AuthServersAt(s.state, at)...)
 	}
-	return cmp.Or(s.serverFailure(append(servers, s.servers[route]...)), s.backendFailure(route))
+	return cmp.Or(s.authServerFailure(append(servers, s.authServers[route]...)), s.backendFailure(route))
 }
 
-// backendFailure returns the finding about the first backend of a route that has no ready endpoint, or about its
-// BackendTLSPolicy if that cannot be applied; otherwise nil. The caller holds s.examining.
+// backendFailure returns the finding about the first backend of a route that has no ready endpoint, or whose
+// BackendTLSPolicy cannot be applied. It returns nil if there is no such backend. The caller holds s.examineMu.
 func (s *Survey) backendFailure(route record.Key) *api.Finding {
 	for _, k := range s.state.BackendsOf(route) {
-		s.refresh(k)
-		if _, empty := s.empty[k]; empty && s.needs(route, k) {
-			return problems.OfEmptyBackend(k, refOf(route), 1)
+		s.examineIfChanged(k)
+		if _, empty := s.emptyRecords[k]; empty && s.needsBackend(route, k) {
+			return problems.EmptyBackendFinding(k, refOf(route), 1)
 		}
-		for _, policy := range problems.RefusingPolicies(s.state, k) {
-			if t := policyTrouble(s.state, policy); t != nil && t.Reason != "Conflicted" && s.needs(route, k) {
+		for _, policy := range problems.BlockingTLSPolicies(s.state, k) {
+			if t := policyFinding(s.state, policy); t != nil && t.Reason != "Conflicted" && s.needsBackend(route, k) {
 				return &t.Finding
 			}
 		}
@@ -75,7 +75,7 @@ func (s *Survey) backendFailure(route record.Key) *api.Finding {
 	return nil
 }
 
-// parentFailure returns why no controller serves a parent of a route, or nil. The caller holds s.examining.
+// parentFailure returns why no controller serves a parent of a route, or nil. The caller holds s.examineMu.
 func (s *Survey) parentFailure(route record.Key) *api.Finding {
 	served, _ := s.state.InEffect("", route)
 	r, ok := served.Value.(*record.Route)
@@ -83,7 +83,7 @@ func (s *Survey) parentFailure(route record.Key) *api.Finding {
 		return nil
 	}
 	for _, p := range r.Parents {
-		if f := problems.OfParent(s.state, route.Cluster, p); f != nil {
+		if f := problems.ParentFinding(s.state, route.Cluster, p); f != nil {
 			return f
 		}
 	}

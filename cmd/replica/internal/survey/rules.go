@@ -13,30 +13,30 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// servedRoute returns the version of a route that a fleet is served, or an empty one. It reads the store, because the
-// state keeps neither the spec nor the backends of rules.
+// servedRoute returns the version of a route that is served to a fleet, or an empty route. It reads the store, because
+// the assembled state keeps neither the spec nor the backends of rules.
 func (s Source) servedRoute(fleet string, k record.Key) (route record.Route, _ error) {
 	served, ok := s.State().InEffect(fleet, k)
 	stored, err := s.Record(k)
 	if !ok || err != nil || stored == nil {
 		return route, err
 	}
-	content := stored.Cur // also if the store is so far ahead that it no longer has the served version
+	content := stored.Cur // This is also the fallback if the store no longer has the served version.
 	if stored.Prev != nil && stored.Prev.Hash == served.Hash {
 		content = *stored.Prev
 	} else if stored.Rollback != nil && stored.Rollback.Content.Hash == served.Hash {
 		content = stored.Rollback.Content
 	}
 	if record.Unmarshal(content.Payload, &route) != nil {
-		return record.Route{}, nil // Another read would not help.
+		return record.Route{}, nil // Return no error, since a retry would not help.
 	}
 	return route, nil
 }
 
-// backendsOf returns the records of the backends of a rule, with those of its filters.
+// backendsOf returns the record keys of a rule's backends, including the backends of its filters.
 func backendsOf(rule record.Rule) (out []record.Key) {
 	for _, m := range rule.Matches {
-		out = appendNew(out, m.Backends, math.MaxInt)
+		out = appendUnique(out, m.Backends, math.MaxInt)
 	}
 	for _, s := range rule.Stream {
 		if s.Backend != nil {
@@ -46,37 +46,38 @@ func backendsOf(rule record.Rule) (out []record.Key) {
 	return out
 }
 
-// addRoute adds a route with its backends, as the proxies of a Gateway have it; the zero key = any Gateway.
-func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bindings []assemble.Binding) {
+// addRoute adds a route and its backends to the graph, in the version that is served to a Gateway's proxies. The zero
+// key means any Gateway.
+func (d *graphBuilder) addRoute(k record.Key, route api.Route, gateway record.Key, bindings []assemble.Binding) {
 	fleet := ""
 	if gateway != (record.Key{}) {
 		fleet = fleetOf(gateway)
 	}
-	served, _ := d.source.servedRoute(fleet, k) // A route that cannot be read is drawn without its rules.
+	served, _ := d.source.servedRoute(fleet, k) // A route that cannot be read is shown without its rules.
 	out := api.GraphRoute{Route: route, Listeners: []api.ListenerRef{}, Rules: []api.GraphRule{},
-		Policies: d.policies(explain.PoliciesOf(served.Object, served.Policies))}
+		Policies: d.describePolicies(explain.PoliciesOf(served.Object, served.Policies))}
 	for _, b := range bindings {
-		out.Listeners = appendNew(out.Listeners, []api.ListenerRef{listenerOf(b)}, math.MaxInt)
+		out.Listeners = appendUnique(out.Listeners, []api.ListenerRef{listenerOf(b)}, math.MaxInt)
 	}
 	var spec struct{ Rules []ruleSpec }
 	known := json.Unmarshal(served.Spec, &spec) == nil && len(spec.Rules) == len(served.Rules)
 	for i, compiled := range served.Rules {
-		written := specOfCompiled(compiled)
+		written := specFromCompiled(compiled)
 		if known {
 			written = spec.Rules[i]
 		}
-		rule := api.GraphRule{Name: compiled.Name, Matches: written.matches(), Filters: written.filters()}
+		rule := api.GraphRule{Name: compiled.Name, Matches: written.describeMatches(), Filters: written.describeFilters()}
 		closed := false
 		for _, p := range record.WithoutNotices(served.Problems) {
-			closes := rootcause.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
+			closes := rootcause.IsFailClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
 			closed = closed || closes
 			if closes || p.Rule == i {
-				rule.Problems = append(rule.Problems, clip(p.Message))
+				rule.Problems = append(rule.Problems, truncateText(p.Message))
 			}
 		}
-		rule.Backends = d.shares(k, gateway, written.BackendRefs, backendsOf(compiled), closed)
+		rule.Backends = d.addBackendShares(k, gateway, written.BackendRefs, backendsOf(compiled), closed)
 		if refOf(k) == d.Subject {
-			rule.Effective = d.effective(k, i, bindings, backendsOf(compiled))
+			rule.Effective = d.effectivePolicies(k, i, bindings, backendsOf(compiled))
 		}
 		out.Rules = append(out.Rules, rule)
 	}
@@ -84,12 +85,12 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 }
 
 func listenerOf(b assemble.Binding) api.ListenerRef {
-	return api.ListenerRef{Gateway: nameOf(b.Gateway), Listener: b.Listener}
+	return api.ListenerRef{Gateway: namespacedName(b.Gateway), Listener: b.Listener}
 }
 
-// shares returns the shares of a rule's backendRefs, and adds their backends. resolved are the records of the rule,
-// which has none if a policy has closed it.
-func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved []record.Key,
+// addBackendShares adds the backends of a rule to the graph, and returns the traffic share of each backendRef. resolved
+// lists the rule's backend records. It is empty if a policy makes the rule fail closed.
+func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backendRef, resolved []record.Key,
 	closed bool) (out []api.GraphShare) {
 	total := 0.0
 	for _, ref := range refs {
@@ -107,7 +108,7 @@ func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved 
 		node.Unused = closed
 		if closed {
 			node.ID += " (closed)"
-		} else if i < 0 { // another route may resolve the same reference
+		} else if i < 0 { // Use a distinct ID, because another route may resolve the same reference.
 			node.ID += " (not used)"
 		}
 		out = append(out, api.GraphShare{Backend: node.ID, Percent: 100 * ref.weight() / max(total, 1)})
@@ -124,11 +125,11 @@ func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved 
 	return out
 }
 
-func (d *drawing) describeBackend(node *api.GraphBackend, gateway, k record.Key) {
+func (d *graphBuilder) describeBackend(node *api.GraphBackend, gateway, k record.Key) {
 	to := explain.DestinationOf(d.state, gateway, k)
-	node.Endpoints, node.Problem = to.Endpoints, clip(to.Problem)
-	node.Addresses, _ = head(to.Addresses, maxAddresses)
-	for _, key := range d.state.PoliciesOf(k.Cluster, k.Namespace) { // those of the Gateway API
+	node.Endpoints, node.Problem = to.Endpoints, truncateText(to.Problem)
+	node.Addresses, _ = truncateList(to.Addresses, maxAddresses)
+	for _, key := range d.state.PoliciesOf(k.Cluster, k.Namespace) { // Add the Gateway API policies of the Service.
 		served, _ := d.state.InEffect("", key)
 		p, ok := served.Value.(*record.Policy)
 		if ok && node.Kind == "Service" && !record.HasTargets(p.Object.Kind) && slices.Contains(p.Services, node.Name) {
@@ -137,15 +138,15 @@ func (d *drawing) describeBackend(node *api.GraphBackend, gateway, k record.Key)
 				Owner: record.Object{Kind: "Service", Namespace: k.Namespace, Name: node.Name}})
 		}
 	}
-	node.Policies = d.policies(to.Policies)
+	node.Policies = d.describePolicies(to.Policies)
 }
 
-// effective returns the policies that apply to a rule at its first listeners.
-func (d *drawing) effective(route record.Key, rule int, bindings []assemble.Binding,
+// effectivePolicies returns the policies that apply to a rule, for up to maxPolicyListeners listeners.
+func (d *graphBuilder) effectivePolicies(route record.Key, rule int, bindings []assemble.Binding,
 	backends []record.Key) (out []api.EffectivePolicies) {
 	var seen []api.ListenerRef
 	for _, b := range bindings {
-		if len(seen) == maxEffective || slices.Contains(seen, listenerOf(b)) {
+		if len(seen) == maxPolicyListeners || slices.Contains(seen, listenerOf(b)) {
 			continue
 		}
 		seen = append(seen, listenerOf(b))

@@ -14,36 +14,36 @@ import (
 
 const maxHits = 300
 
-// match is how well a hostname matches a search; lower is better.
-type match int
+// matchQuality says how well an object matches a search. Lower is better.
+type matchQuality int
 
 const (
-	exact match = iota
-	wildcard
-	partial
-	byName
-	anyHost
-	none
+	matchExact matchQuality = iota
+	matchWildcard
+	matchPartial
+	matchObjectName
+	matchAnyHost
+	matchNone
 )
 
 var matchNames = [...]string{"Exact", "Wildcard", "Partial", "Name", "AnyHost"}
 
-type hit struct {
+type searchHit struct {
 	key      record.Key
 	hostname string
-	match    match
-	fine     int // 0 = it has a finding, 1 = none is known
+	match    matchQuality
+	sortRank int // 0 if the object has a known finding, otherwise 1
 }
 
-func compareHits(a, b hit) int {
-	return cmp.Or(cmp.Compare(a.match, b.match), a.fine-b.fine, cmp.Compare(a.hostname, b.hostname),
+func compareHits(a, b searchHit) int {
+	return cmp.Or(cmp.Compare(a.match, b.match), a.sortRank-b.sortRank, cmp.Compare(a.hostname, b.hostname),
 		a.key.Compare(b.key))
 }
 
-// troubledRoutes returns the routes that some troubles lead to.
-func troubledRoutes(troubles []*trouble) map[record.Key]bool {
+// routesWithFindings returns the set of routes that the given findings link to.
+func routesWithFindings(findings []*finding) map[record.Key]bool {
 	out := map[record.Key]bool{}
-	for _, t := range troubles {
+	for _, t := range findings {
 		if t.Graph != nil && t.Graph.Kind != "Gateway" {
 			out[keyOf(*t.Graph)] = true
 		}
@@ -51,44 +51,44 @@ func troubledRoutes(troubles []*trouble) map[record.Key]bool {
 	return out
 }
 
-// matcher returns the function that matches a text with a hostname of an object.
-func matcher(text string) func(k record.Key, hostname string) match {
+// newMatcher returns a function that rates how well an object's name or one of its hostnames matches the search text.
+func newMatcher(text string) func(k record.Key, hostname string) matchQuality {
 	contains := func(s string) bool { return strings.Contains(s, text) }
 	if strings.Contains(text, "*") {
 		quoted := regexp.QuoteMeta(strings.ToValidUTF8(text, "?"))
 		contains = regexp.MustCompile("^" + strings.ReplaceAll(quoted, `\*`, ".*") + "$").MatchString
 	}
 	whole := strings.Contains(text, ".") || text == "localhost"
-	return func(k record.Key, hostname string) match {
+	return func(k record.Key, hostname string) matchQuality {
 		switch {
 		case hostname == text:
-			return exact
+			return matchExact
 		case hostname != "" && explain.MatchesDomain(hostname, text):
-			return wildcard
+			return matchWildcard
 		case hostname != "" && contains(hostname):
-			return partial
+			return matchPartial
 		case contains(refOf(k).Name):
-			return byName
+			return matchObjectName
 		case hostname == "" && whole && k.Kind == record.KindRoute:
-			return anyHost
+			return matchAnyHost
 		}
-		return none
+		return matchNone
 	}
 }
 
 // bestHits returns the objects that match a text best.
-func bestHits(state *assemble.State, text string, troubles []*trouble) first[hit] {
-	matches, troubled := matcher(text), troubledRoutes(troubles)
-	found := first[hit]{n: maxHits, compare: compareHits}
-	best := hit{match: none} // of one object, whose hostnames follow each other
+func bestHits(state *assemble.State, text string, findings []*finding) topN[searchHit] {
+	matches, hasFinding := newMatcher(text), routesWithFindings(findings)
+	found := topN[searchHit]{n: maxHits, compare: compareHits}
+	best := searchHit{match: matchNone} // The best hit of the current object. Its hostnames are consecutive.
 	flush := func(next record.Key) {
-		if best.match != none {
-			if !troubled[best.key] {
-				best.fine = 1
+		if best.match != matchNone {
+			if !hasFinding[best.key] {
+				best.sortRank = 1
 			}
 			found.add(best)
 		}
-		best = hit{key: next, match: none}
+		best = searchHit{key: next, match: matchNone}
 	}
 	for k, hostname := range state.Hostnames() {
 		if k != best.key {
@@ -102,17 +102,17 @@ func bestHits(state *assemble.State, text string, troubles []*trouble) first[hit
 	return found
 }
 
-// Search returns the routes and Gateways of all member clusters that have a hostname, or a name, that matches.
+// Search returns the routes and Gateways, in all member clusters, whose hostname or name matches the query.
 func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResult, error) {
-	troubles, version := s.current()
-	state := s.State() // It is at least as new as the version.
-	found := s.hits.get(version, q.Text, func() first[hit] { return bestHits(state, q.Text, troubles) })
+	findings, version := s.currentFindings()
+	state := s.State() // The state is at least as new as version.
+	found := s.searchHits.get(version, q.Text, func() topN[searchHit] { return bestHits(state, q.Text, findings) })
 	out := api.SearchResult{Hits: []api.Hit{}, More: found.more}
 	for _, h := range found.values {
 		next := api.Hit{Ref: refOf(h.key), Hostname: h.hostname, Match: matchNames[h.match]}
 		if route, ok := state.RouteStatus(h.key); ok {
 			for _, g := range gatewaysOf(h.key, route) {
-				next.Gateways = append(next.Gateways, nameOf(g))
+				next.Gateways = append(next.Gateways, namespacedName(g))
 			}
 			next.Finding = s.routeFinding(h.key)
 		}

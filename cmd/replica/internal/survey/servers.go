@@ -12,50 +12,51 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// examineServers brings s.servers and s.asking up to date for an object. The caller holds s.examining.
-func (s *Survey) examineServers(owner record.Key) {
-	before := s.servers[owner]
+// examineAuthServers updates s.authServers and s.authServerUsers for an object. The caller holds s.examineMu.
+func (s *Survey) examineAuthServers(owner record.Key) {
+	before := s.authServers[owner]
 	for _, server := range before {
 		s.backends.invalidate(problems.BackendRef(server.Backend))
-		delete(s.asking[server.Backend], owner)
-		if len(s.asking[server.Backend]) == 0 {
-			delete(s.asking, server.Backend)
+		delete(s.authServerUsers[server.Backend], owner)
+		if len(s.authServerUsers[server.Backend]) == 0 {
+			delete(s.authServerUsers, server.Backend)
 		}
 	}
-	delete(s.servers, owner)
-	for _, server := range problems.ServersOf(s.state, owner) {
-		if s.asking[server.Backend] == nil {
-			s.asking[server.Backend] = map[record.Key]struct{}{}
+	delete(s.authServers, owner)
+	for _, server := range problems.AuthServersOf(s.state, owner) {
+		if s.authServerUsers[server.Backend] == nil {
+			s.authServerUsers[server.Backend] = map[record.Key]struct{}{}
 		}
-		s.asking[server.Backend][owner], s.servers[owner] = struct{}{}, append(s.servers[owner], server)
+		s.authServerUsers[server.Backend][owner], s.authServers[owner] = struct{}{}, append(s.authServers[owner], server)
 		s.backends.invalidate(problems.BackendRef(server.Backend))
 	}
-	if !slices.Equal(before, s.servers[owner]) {
+	if !slices.Equal(before, s.authServers[owner]) {
 		s.revision++
 	}
 }
 
-// usesOf returns who asks some servers, each once, and the objects that these guard. Gateways come first, and routes
-// last. The caller holds s.examining.
-func (s *Survey) usesOf(backends ...record.Key) (uses []problems.Server, owners []record.Key) {
+// authServerUses returns the distinct policies and filters that call the given authorization servers, and the objects
+// that they protect. Gateways come first, and routes last. The caller holds s.examineMu.
+func (s *Survey) authServerUses(backends ...record.Key) (uses []problems.AuthServer, owners []record.Key) {
 	for _, k := range backends {
-		owners = slices.AppendSeq(owners, maps.Keys(s.asking[k]))
+		owners = slices.AppendSeq(owners, maps.Keys(s.authServerUsers[k]))
 	}
 	width := map[record.Kind]int{record.KindGateway: 2, record.KindListenerSet: 1}
 	slices.SortFunc(owners, func(a, b record.Key) int { return cmp.Or(width[b.Kind]-width[a.Kind], a.Compare(b)) })
 	known := map[api.Ref]bool{}
 	for _, owner := range owners {
-		for _, server := range s.servers[owner] {
-			if slices.Contains(backends, server.Backend) && !known[server.Asker] {
-				uses, known[server.Asker] = append(uses, server), true
+		for _, server := range s.authServers[owner] {
+			if slices.Contains(backends, server.Backend) && !known[server.UsedBy] {
+				uses, known[server.UsedBy] = append(uses, server), true
 			}
 		}
 	}
 	return uses, owners
 }
 
-// gatewaysOfAll returns the Gateways that serve some routes, ListenerSets and Gateways. The caller holds s.examining.
-func (s *Survey) gatewaysOfAll(objects []record.Key) []record.Key {
+// gatewaysServing returns the Gateways that serve the given routes, ListenerSets and Gateways. The caller holds
+// s.examineMu.
+func (s *Survey) gatewaysServing(objects []record.Key) []record.Key {
 	found := map[record.Key]bool{}
 	for _, k := range objects {
 		if k.Kind == record.KindGateway {
@@ -70,29 +71,29 @@ func (s *Survey) gatewaysOfAll(objects []record.Key) []record.Key {
 	return slices.SortedFunc(maps.Keys(found), record.Key.Compare)
 }
 
-// serverFailure returns the finding about the first of some servers that has no ready endpoint, or nil. The caller
-// holds s.examining.
-func (s *Survey) serverFailure(servers []problems.Server) *api.Finding {
+// authServerFailure returns the finding about the first of the given authorization servers that has no ready endpoint,
+// or nil. The caller holds s.examineMu.
+func (s *Survey) authServerFailure(servers []problems.AuthServer) *api.Finding {
 	for _, server := range servers {
-		s.refresh(server.Backend)
-		if _, empty := s.empty[server.Backend]; empty {
-			return server.Empty(0)
+		s.examineIfChanged(server.Backend)
+		if _, empty := s.emptyRecords[server.Backend]; empty {
+			return server.NoEndpointsFinding(0)
 		}
 	}
 	return nil
 }
 
-// policyFailures returns why AccessPolicies admit nobody, although their conditions are fine. The caller holds
-// s.examining.
+// policyFailures returns, for each AccessPolicy that denies all requests despite healthy conditions, the reason. The
+// caller holds s.examineMu.
 func (s *Survey) policyFailures() map[api.Ref]*api.Finding {
 	out := map[api.Ref]*api.Finding{}
-	for k := range s.asking {
-		if _, empty := s.empty[k]; !empty {
+	for k := range s.authServerUsers {
+		if _, empty := s.emptyRecords[k]; !empty {
 			continue
 		}
-		uses, _ := s.usesOf(k)
+		uses, _ := s.authServerUses(k)
 		for _, server := range uses {
-			out[server.Asker] = server.Empty(0)
+			out[server.UsedBy] = server.NoEndpointsFinding(0)
 		}
 	}
 	for _, t := range s.failingRules() {

@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// ruleSpec is what a graph shows of a rule in the spec of a route of any kind.
+// ruleSpec holds the fields of a route rule that a graph shows. It fits every kind of route.
 type ruleSpec struct {
 	Matches     []matchSpec
 	Filters     []map[string]any
@@ -36,8 +36,9 @@ type backendRef struct {
 
 func (r backendRef) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
 
-// specOfCompiled stands in for the spec of a rule whose record lacks it. It has the paths and the backends.
-func specOfCompiled(rule record.Rule) (out ruleSpec) {
+// specFromCompiled reconstructs the spec of a rule whose record lacks it. The result has only the paths and the
+// backends.
+func specFromCompiled(rule record.Rule) (out ruleSpec) {
 	for _, m := range rule.Matches {
 		out.Matches = append(out.Matches, matchSpec{Path: valueMatch{Type: "Path", Value: cmp.Or(m.Sort.Path, "/")}})
 	}
@@ -49,12 +50,12 @@ func specOfCompiled(rule record.Rule) (out ruleSpec) {
 	return out
 }
 
-// matches describes the matches of a rule in words.
-func (r ruleSpec) matches() (out []string) {
+// describeMatches returns a human-readable description of each match of a rule.
+func (r ruleSpec) describeMatches() (out []string) {
 	for _, m := range r.Matches {
 		var request, parts []string
 		if m.Method != nil {
-			request = append(request, words(m.Method))
+			request = append(request, describeJSON(m.Method))
 		}
 		if m.Path.Value != "" {
 			request = append(request, cmp.Or(m.Path.Type, "PathPrefix"), m.Path.Value)
@@ -68,7 +69,7 @@ func (r ruleSpec) matches() (out []string) {
 		for _, q := range m.QueryParams {
 			parts = append(parts, "query "+q.String())
 		}
-		out = append(out, clip(cmp.Or(strings.Join(parts, ", "), "all requests")))
+		out = append(out, truncateText(cmp.Or(strings.Join(parts, ", "), "all requests")))
 	}
 	return out
 }
@@ -80,40 +81,40 @@ func (m valueMatch) String() string {
 	return m.Name + " = " + m.Value
 }
 
-// filters describes the filters, timeouts and retries of a rule in words.
-func (r ruleSpec) filters() (out []string) {
+// describeFilters returns human-readable descriptions of the filters, timeouts and retries of a rule.
+func (r ruleSpec) describeFilters() (out []string) {
 	for _, f := range r.Filters {
-		text := words(f["type"])
+		text := describeJSON(f["type"])
 		for _, field := range slices.Sorted(maps.Keys(f)) {
 			if field != "type" {
-				text += ": " + words(f[field])
+				text += ": " + describeJSON(f[field])
 			}
 		}
-		out = append(out, clip(text))
+		out = append(out, truncateText(text))
 	}
 	if len(r.Timeouts) > 0 {
-		out = append(out, "Timeouts: "+words(r.Timeouts))
+		out = append(out, "Timeouts: "+describeJSON(r.Timeouts))
 	}
 	if len(r.Retry) > 0 {
-		out = append(out, "Retry: "+words(r.Retry))
+		out = append(out, "Retry: "+describeJSON(r.Retry))
 	}
 	return out
 }
 
-// words describes a JSON value.
-func words(value any) string {
+// describeJSON formats a decoded JSON value as plain text.
+func describeJSON(value any) string {
 	var parts []string
 	switch v := value.(type) {
 	case []any:
 		for _, item := range v {
-			parts = append(parts, words(item))
+			parts = append(parts, describeJSON(item))
 		}
 	case map[string]any:
 		if len(v) == 2 && v["name"] != nil && v["value"] != nil {
-			return words(v["name"]) + " = " + words(v["value"])
+			return describeJSON(v["name"]) + " = " + describeJSON(v["value"])
 		}
 		for _, field := range slices.Sorted(maps.Keys(v)) {
-			parts = append(parts, field+" "+words(v[field]))
+			parts = append(parts, field+" "+describeJSON(v[field]))
 		}
 	default:
 		return fmt.Sprint(value)

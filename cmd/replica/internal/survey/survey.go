@@ -1,9 +1,9 @@
-// Package survey answers the questions of the console: what is wrong in the fleet, who serves a hostname, and how a
-// Gateway or a route leads to pods. Every answer has a bounded size.
+// Package survey computes the diagnostics that the console shows: the current findings, the objects that serve a
+// hostname, and the path from a Gateway or a route to its pods. Every result has a bounded size.
 //
-// Each replica keeps the findings about the objects that it serves, and computes only the findings that a change
-// reaches. What readers derive from all findings is kept until a finding changes. So the overview costs the same with a
-// thousand routes as with a hundred thousand, and needs no leader.
+// Each replica keeps the findings about the objects that it serves, and recomputes only the findings that a change
+// affects. Results that are derived from all findings are cached until a finding changes. The overview therefore costs
+// the same with a thousand routes as with a hundred thousand, and needs no leader.
 package survey
 
 import (
@@ -26,76 +26,77 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Source is what a Survey reads of its replica.
+// Source gives a Survey access to its replica.
 type Source struct {
 	State func() *assemble.State
-	// View returns the leader's view, or else that of this replica with a notice.
+	// View returns the leader's view. If that is unavailable, it returns this replica's view with a notice.
 	View func(context.Context, api.Query) (api.View, error)
-	// Record returns a record of the store, nil = there is none.
+	// Record returns a record from the store, or nil if it does not exist.
 	Record func(record.Key) (*store.Record, error)
-	// Due returns the index that a fleet must have acknowledged for everything up to an index to be live.
-	Due func(fleet string, index uint64) uint64
-	// Open decrypts a Secret.
-	Open func(sealed, additional []byte) ([]byte, error)
+	// RequiredIndex returns the index that a fleet must have ACKed for all changes up to index to be live.
+	RequiredIndex func(fleet string, index uint64) uint64
+	// Decrypt decrypts a Secret.
+	Decrypt func(sealed, additional []byte) ([]byte, error)
 	// Leads reports whether this replica leads, and Writes whether it writes to any member cluster.
 	Leads, Writes func() bool
-	// Cluster returns the source that takes the events of a member cluster, nil = another replica sends them.
+	// Cluster returns the source that receives the Kubernetes events for a member cluster. It returns nil if another
+	// replica sends them.
 	Cluster func(name string) member.Source
 	Log     *slog.Logger
 }
 
-// Survey keeps the findings of one replica. Source must be set before any method but Observe is called.
+// Survey maintains the findings of one replica. Source must be set before any method but Observe is called.
 type Survey struct {
 	Source
 
 	mu      sync.Mutex // guards changed, and is held only briefly: Observe is on the path of every change
 	changed map[record.Key]struct{}
 
-	examining sync.Mutex // guards the fields below
-	state     *assemble.State
-	troubles  map[record.Key]*trouble
-	empty     map[record.Key]struct{} // backends without a ready endpoint
-	idle      map[record.Key]idleOf   // by route; only for those with a backend that fails
-	listening map[record.Key]listening
-	suspect   map[record.Key][]api.Finding   // the findings of listening that no condition shows, nil = not worded yet
-	invalid   map[record.Key]struct{}        // the Gateways in listening whose conditions show an error
-	hostsOf   map[record.Key][]problems.Host // by route
-	hosts     hostCounts                     // of all routes
-	omitted   hostCounts                     // the hosts that the certificates in listening leave out
-	due       time.Time                      // when the finding about a certificate changes next, zero = never
-	since     time.Time                      // when the finding about a certificate changed last
-	revision  uint64                         // counts the changes of the findings that no condition shows
-	complete  bool                           // a view of the leader or of an edge replica had nothing left to examine
+	examineMu      sync.Mutex // guards the fields below
+	state          *assemble.State
+	statusFindings map[record.Key]*finding
+	emptyRecords   map[record.Key]struct{}          // backends without a ready endpoint
+	nonessential   map[record.Key]nonessentialEntry // by route; only for routes with a failing backend
+	listenerOwners map[record.Key]listenerOwner
+	flaggedOwners  map[record.Key][]api.Finding   // findings that no condition shows; nil until computed
+	invalidOwners  map[record.Key]struct{}        // Gateways whose conditions show an error
+	routeHosts     map[record.Key][]problems.Host // by route
+	hosts          hostCounts                     // the hosts of all routes
+	omittedHosts   hostCounts                     // the hosts that no certificate covers
+	nextCertChange time.Time                      // when a certificate finding next changes; zero if never
+	lastCertChange time.Time                      // when a certificate finding last changed
+	revision       uint64                         // counts changes of findings that no condition shows
+	caughtUp       bool                           // a leader or edge view has once seen an empty backlog
 
-	conditions uint64 // counts the changes of troubles
-	examined   uint64 // counts the examined routes, Gateways and ListenerSets, and the rebuilt states
+	statusRevision uint64 // counts the changes of statusFindings
+	examinedCount  uint64 // counts the examined routes, Gateways and ListenerSets, and the rebuilt states
 
 	backends   emptyBackends
-	collectors map[record.Key]api.Ref // the backends that get the traces of Gateways
+	collectors map[record.Key]api.Ref // the tracing collector of each Gateway
 
-	// These fields keep what readers derive from the findings.
-	ranking       *ranking // of the last overview, nil = there was none
-	failureList   singleMemo[[]*trouble]
-	troubleList   singleMemo[[]*trouble]
-	viewFailures  memo[bool, page] // by whether the view is that of an edge replica
-	counts        singleMemo[map[series]int]
-	policyFailure singleMemo[map[api.Ref]*api.Finding]
-	// A memo has its own lock, so the next two are used without examining. Their values take long to compute.
-	outlines memo[record.Key, outline] // by Gateway
-	hits     memo[string, first[hit]]  // by the text of a search
+	// These fields cache results that are derived from the findings.
+	ranking          *ranking // from the last overview; nil before the first
+	failureList      singleMemo[[]*finding]
+	findingList      singleMemo[[]*finding]
+	viewFailures     memo[bool, findingPage] // keyed by whether the view is for an edge replica
+	counts           singleMemo[map[metricLabels]int]
+	policyFailureMap singleMemo[map[api.Ref]*api.Finding]
+	// The next two memos are slow to compute. They are used without examineMu, since a memo has its own lock.
+	outlines   memo[record.Key, graphOutline] // by Gateway
+	searchHits memo[string, topN[searchHit]]  // by the text of a search
 
-	failing map[record.Key]*trouble                // by route: a rule that fails, although no condition says so
-	servers map[record.Key][]problems.Server       // those that the policies and filters of an object ask
-	asking  map[record.Key]map[record.Key]struct{} // by authorization server: those objects
+	ruleFailures    map[record.Key]*finding                // by route: failing rules that no condition shows
+	authServers     map[record.Key][]problems.AuthServer   // by object: the servers that its auth checks call
+	authServerUsers map[record.Key]map[record.Key]struct{} // by authorization server: the objects that call it
 }
 
-// Observe notes what a change of the state may have affected.
+// Observe marks the records that a change of the state may have affected, so that they are examined later.
 func (s *Survey) Observe(d assemble.Delta) {
-	s.mark(d.Status)
-	s.mark(d.Backends)
+	s.markChanged(d.Status)
+	s.markChanged(d.Backends)
 }
 
-func (s *Survey) mark(keys []record.Key) {
+func (s *Survey) markChanged(keys []record.Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.changed == nil {
@@ -106,15 +107,15 @@ func (s *Survey) mark(keys []record.Key) {
 	}
 }
 
-// batch is the number of records that are examined at once, which takes some milliseconds.
-const batch = 1000
+// batchSize is the number of records that are examined at once. A batch takes a few milliseconds.
+const batchSize = 1000
 
-// take removes a batch of changed records, and returns it with the number of those that are left.
-func (s *Survey) take() (keys []record.Key, left int) {
+// takeBatch removes a batch of keys from s.changed. It returns the batch and the number of keys that remain.
+func (s *Survey) takeBatch() (keys []record.Key, left int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k := range s.changed {
-		if len(keys) == batch {
+		if len(keys) == batchSize {
 			break
 		}
 		keys = append(keys, k)
@@ -122,60 +123,61 @@ func (s *Survey) take() (keys []record.Key, left int) {
 	}
 	left = len(s.changed)
 	if left == 0 {
-		s.changed = nil // a map keeps its size
+		s.changed = nil // Maps never shrink, so drop this one.
 	}
 	return keys, left
 }
 
-// Run examines changed records in the background, with at most a fifth of a core, and sends events, until ctx is
-// done.
+// Run examines changed records in the background and sends events, until ctx is done. It uses at most a fifth of a
+// core.
 func (s *Survey) Run(ctx context.Context) error {
-	events, announced := &announcer{}, time.Now()
+	events, announced := &eventSender{}, time.Now()
 	for pause := time.Second; loop.Pause(ctx, group.Tick(pause)); {
 		began := time.Now()
 		pause = time.Second
 		if s.examineBatch() > 0 {
 			pause = min(pause, 4*time.Since(began))
-		} else if began.Sub(announced) >= announceEvery {
+		} else if began.Sub(announced) >= eventInterval {
 			announced = began
-			s.announce(events)
+			s.sendEvents(events)
 		}
 	}
 	return nil
 }
 
 func (s *Survey) examineBatch() (left int) {
-	s.examining.Lock()
-	defer s.examining.Unlock()
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	return s.examine()
 }
 
-// update applies the time and the examined records to the findings. It returns a version that changes whenever a
-// finding does. The caller holds s.examining, and has read now after its last call of examine.
-func (s *Survey) update(now time.Time) (version uint64) {
-	s.passTime(now)
+// updateFindings updates the findings for the current time and the examined records. It returns a version that changes
+// whenever a finding does. The caller holds s.examineMu, and must read now after its last call of examine.
+func (s *Survey) updateFindings(now time.Time) (version uint64) {
+	s.recheckExpiry(now)
 	s.updateBackends()
-	return s.revision + s.conditions
+	return s.revision + s.statusRevision
 }
 
-// guarded returns what find returns for a record. If find panics, that is the trouble of its object.
-func (s *Survey) guarded(k record.Key, find func() *trouble) (t *trouble) {
+// findSafely calls find for a record and returns the result. If find panics, it returns an InternalError finding about
+// the record's object.
+func (s *Survey) findSafely(k record.Key, find func() *finding) (t *finding) {
 	if err := contain.Call(s.Log, "examining it", func() error { t = find(); return nil }); err != nil {
-		return &trouble{key: k, Finding: api.Finding{Severity: api.SeverityError, Subject: refOf(k),
+		return &finding{key: k, Finding: api.Finding{Severity: api.SeverityError, Subject: refOf(k),
 			Reason: "InternalError", Message: err.Error()}}
 	}
 	return t
 }
 
-// first collects the n smallest of many values.
-type first[T any] struct {
+// topN collects the n smallest of many values.
+type topN[T any] struct {
 	n       int
 	compare func(a, b T) int
 	values  []T // sorted
-	more    int // how many others there were
+	more    int // the number of values that did not fit
 }
 
-func (f *first[T]) add(v T) {
+func (f *topN[T]) add(v T) {
 	if len(f.values) == f.n {
 		f.more++
 		if f.compare(v, f.values[f.n-1]) >= 0 {
@@ -187,14 +189,14 @@ func (f *first[T]) add(v T) {
 	f.values = slices.Insert(f.values, i, v)
 }
 
-// head returns the first n values of a list, never nil, and the number of the others.
-func head[T any](all []T, n int) (some []T, more int) {
+// truncateList returns a non-nil copy of the first n values of a list, and the number of values that were left out.
+func truncateList[T any](all []T, n int) (some []T, more int) {
 	n = min(n, len(all))
 	return append([]T{}, all[:n]...), len(all) - n
 }
 
-// clip shortens a text that contains what users wrote.
-func clip(text string) string {
+// truncateText limits the length of a text that contains user input.
+func truncateText(text string) string {
 	const longest = 600
 	if len(text) <= longest {
 		return text
@@ -207,7 +209,7 @@ func refOf(k record.Key) api.Ref {
 	return api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: namespace, Name: name}
 }
 
-// keyOf returns the record of a Gateway, a ListenerSet or a route.
+// keyOf returns the record key of a Gateway, a ListenerSet or a route.
 func keyOf(r api.Ref) record.Key {
 	k := record.Key{Cluster: r.Cluster, Namespace: r.Namespace, Kind: record.KindGateway, Name: r.Name}
 	if r.Kind == "ListenerSet" {
@@ -228,4 +230,4 @@ func gatewayOf(fleet string) record.Key {
 	return k
 }
 
-func nameOf(k record.Key) string { return k.Namespace + "/" + k.Name }
+func namespacedName(k record.Key) string { return k.Namespace + "/" + k.Name }

@@ -36,13 +36,13 @@ func newWorld(t testing.TB) *world {
 	w := &world{t: t, contents: map[record.Key]record.Content{}, earlier: map[record.Key]record.Content{},
 		served: assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Source = Source{State: func() *assemble.State { return w.served }, View: w.view,
-		Leads:  func() bool { return true },
-		Writes: func() bool { return false },
-		Open:   func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
+		Leads:   func() bool { return true },
+		Writes:  func() bool { return false },
+		Decrypt: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Record: func(k record.Key) (*store.Record, error) {
 			return &store.Record{Cur: w.contents[k], Prev: new(w.earlier[k])}, nil
 		},
-		Due: func(_ string, index uint64) uint64 { return min(index, w.index) }}
+		RequiredIndex: func(_ string, index uint64) uint64 { return min(index, w.index) }}
 	return w
 }
 
@@ -154,7 +154,7 @@ func TestOneClusterDoesNotHideAnother(t *testing.T) {
 	w.put("quiet", route("only", "", toNothing))
 	w.put("fine", web)
 	var many []string
-	for i := range 2 * batch {
+	for i := range 2 * batchSize {
 		many = append(many, route(fmt.Sprint("route-", i), fmt.Sprintf("h%d.example", i),
 			fmt.Sprintf("backendRefs: [{name: nothing-%d, port: 80}]", i)))
 	}
@@ -236,8 +236,8 @@ func TestPanicIsAFindingOfItsObject(t *testing.T) {
 	w.Log = slog.New(slog.DiscardHandler)
 	w.put("eu", route("r", "a.example", ""))
 	w.State = func() *assemble.State { return nil }
-	all, _ := w.current()
-	if !slices.ContainsFunc(all, func(t *trouble) bool { return t.Subject.Name == "r" && t.Reason == "InternalError" }) {
+	all, _ := w.currentFindings()
+	if !slices.ContainsFunc(all, func(t *finding) bool { return t.Subject.Name == "r" && t.Reason == "InternalError" }) {
 		t.Errorf("no finding of %d names the route", len(all))
 	}
 	w.State = func() *assemble.State { return w.served }

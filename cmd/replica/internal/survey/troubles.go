@@ -20,55 +20,56 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// trouble is a finding with what it affects. It is never modified.
-type trouble struct {
+// A finding is an api.Finding together with the objects that it affects. It is never modified.
+type finding struct {
 	api.Finding
-	key      record.Key   // of its subject; zero if that has no record
-	index    uint64       // at which its subject changed last, 0 = unknown
-	gateways []record.Key // that it affects
+	key      record.Key   // the record of the subject; zero if it has none
+	index    uint64       // the index at which the subject last changed; 0 if unknown
+	gateways []record.Key // the affected Gateways
 }
 
-func (t *trouble) facts() rootcause.Finding {
+func (t *finding) rootCauseInput() rootcause.Finding {
 	return rootcause.Finding{Subject: rootcause.Object(t.Subject), Reason: t.Reason, Code: t.Code, Cause: t.Cause}
 }
 
-// once returns troubles without those that only repeat another one, which then names them.
-func once(all []*trouble) []*trouble {
-	return rootcause.Fold(all, (*trouble).facts, func(cause *trouble, others []*trouble, text string) *trouble {
+// groupByCause drops each finding that is only a consequence of another finding, and mentions it in the message of the
+// root cause.
+func groupByCause(all []*finding) []*finding {
+	return rootcause.Fold(all, (*finding).rootCauseInput, func(cause *finding, others []*finding, text string) *finding {
 		out := *cause
 		out.Message, out.gateways = cause.Message+text, slices.Clip(cause.gateways)
 		if out.Hostnames == nil {
 			out.Hostnames = others[0].Hostnames
 		}
 		for _, t := range others {
-			out.gateways = appendNew(out.gateways, t.gateways, maxGateways)
+			out.gateways = appendUnique(out.gateways, t.gateways, maxGateways)
 		}
 		return &out
 	})
 }
 
-// examine brings the findings about a batch of changed records up to date, and returns how many are left. The caller
-// holds s.examining.
+// examine updates the findings about one batch of changed records, and returns the number of records that remain. The
+// caller holds s.examineMu.
 func (s *Survey) examine() (left int) {
-	keys, left := s.take()
-	state := s.State() // after take: the state has all changes that marked these records
+	keys, left := s.takeBatch()
+	state := s.State() // Read the state after takeBatch, so that it includes every change that marked these records.
 	if s.state == nil {
-		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
-		s.idle, s.failing = map[record.Key]idleOf{}, map[record.Key]*trouble{}
-		s.servers, s.asking = map[record.Key][]problems.Server{}, map[record.Key]map[record.Key]struct{}{}
-		s.hostsOf, s.hosts, s.omitted = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
-		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key][]api.Finding{},
+		s.statusFindings, s.emptyRecords = map[record.Key]*finding{}, map[record.Key]struct{}{}
+		s.nonessential, s.ruleFailures = map[record.Key]nonessentialEntry{}, map[record.Key]*finding{}
+		s.authServers, s.authServerUsers = map[record.Key][]problems.AuthServer{}, map[record.Key]map[record.Key]struct{}{}
+		s.routeHosts, s.hosts, s.omittedHosts = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
+		s.listenerOwners, s.flaggedOwners, s.invalidOwners = map[record.Key]listenerOwner{}, map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}
 		s.backends, s.collectors = newEmptyBackends(), map[record.Key]api.Ref{}
 	}
-	if state != s.state { // a rebuilt state does not report what it lacks
-		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
-		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listening)), maps.Keys(s.hostsOf))
-		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.failing)), maps.Keys(s.servers))
+	if state != s.state { // A rebuilt state reports no deletions, so reexamine every known record.
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.statusFindings)), maps.Keys(s.emptyRecords))
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listenerOwners)), maps.Keys(s.routeHosts))
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.ruleFailures)), maps.Keys(s.authServers))
 		keys = slices.AppendSeq(keys, maps.Keys(s.collectors))
 		s.state = state
-		s.examined++
-		clear(s.backends.ofRoute) // All empty backends are among the keys.
+		s.examinedCount++
+		clear(s.backends.byRoute) // All empty backends are among the keys.
 	}
 	for _, k := range keys {
 		s.examineOne(k)
@@ -76,50 +77,51 @@ func (s *Survey) examine() (left int) {
 	return left
 }
 
-// examineOne brings the findings about a record up to date. The caller holds s.examining.
+// examineOne updates the findings about one record. The caller holds s.examineMu.
 func (s *Survey) examineOne(k record.Key) {
 	if k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet {
-		s.examined++
+		s.examinedCount++
 	}
-	before, panicked := s.troubles[k], true
-	_, wasEmpty := s.empty[k]
-	delete(s.troubles, k)
-	delete(s.empty, k)
-	delete(s.idle, k)
-	t := s.guarded(k, func() *trouble {
+	before, panicked := s.statusFindings[k], true
+	_, wasEmpty := s.emptyRecords[k]
+	delete(s.statusFindings, k)
+	delete(s.emptyRecords, k)
+	delete(s.nonessential, k)
+	t := s.findSafely(k, func() *finding {
 		if k.Kind == record.KindBackend && explain.LacksEndpoints(s.state, k) {
-			s.empty[k] = struct{}{}
+			s.emptyRecords[k] = struct{}{}
 		}
 		s.examineListeners(k)
 		s.examineHosts(k)
 		s.examineRules(k)
-		s.examineServers(k)
+		s.examineAuthServers(k)
 		s.examineCollector(k)
 		s.invalidateBackendsOf(k)
-		found := troubleOf(s.state, k)
+		found := statusFinding(s.state, k)
 		panicked = false
 		return found
 	})
 	if t != nil {
-		s.troubles[k] = t
+		s.statusFindings[k] = t
 	}
 	if !reflect.DeepEqual(before, t) {
-		s.conditions++
+		s.statusRevision++
 	}
-	_, empty := s.empty[k]
+	_, empty := s.emptyRecords[k]
 	if empty || wasEmpty {
-		s.backends.set(k, empty)
+		s.backends.setEmpty(k, empty)
 	}
 	if wasEmpty && !empty {
 		s.forgetBackend(k)
 	}
-	if empty != wasEmpty || panicked { // A panic may have removed findings without counting that.
+	if empty != wasEmpty || panicked { // A panic may have removed findings without raising the revision.
 		s.revision++
 	}
 }
 
-// refresh examines a record ahead of its turn, if it has changed. The caller holds s.examining, and has called examine.
-func (s *Survey) refresh(k record.Key) {
+// examineIfChanged examines a record immediately if it is marked as changed. The caller holds s.examineMu, and has
+// called examine.
+func (s *Survey) examineIfChanged(k record.Key) {
 	s.mu.Lock()
 	_, changed := s.changed[k]
 	delete(s.changed, k)
@@ -127,57 +129,59 @@ func (s *Survey) refresh(k record.Key) {
 	if !changed {
 		return
 	}
-	if s.State() != s.state { // examine adopts a rebuilt state
-		s.mark([]record.Key{k})
+	if s.State() != s.state { // The state was rebuilt. Leave the record to examine, which adopts the new state.
+		s.markChanged([]record.Key{k})
 		return
 	}
 	s.examineOne(k)
 }
 
-// current returns the troubles of all objects in no order, which the caller must not modify. The version changes
-// whenever a trouble, a route, a Gateway or a ListenerSet does.
-func (s *Survey) current() (all []*trouble, version uint64) {
-	s.examining.Lock()
-	defer s.examining.Unlock()
+// currentFindings returns the findings about all objects, in no particular order. The caller must not modify them. The
+// version changes whenever a finding, a route, a Gateway or a ListenerSet changes.
+func (s *Survey) currentFindings() (all []*finding, version uint64) {
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
 	s.examine()
 	now := time.Now()
-	version = s.update(now)
-	return s.allTroubles(version, now), version + s.examined
+	version = s.updateFindings(now)
+	return s.allFindings(version, now), version + s.examinedCount
 }
 
-// allTroubles returns the troubles of a version, which update has just returned. The caller holds s.examining.
-func (s *Survey) allTroubles(version uint64, now time.Time) []*trouble {
-	return s.troubleList.get(version, func() []*trouble {
-		return slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.troubles))
+// allFindings returns all findings. version must be the value that updateFindings has just returned. The caller holds
+// s.examineMu.
+func (s *Survey) allFindings(version uint64, now time.Time) []*finding {
+	return s.findingList.get(version, func() []*finding {
+		return slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.statusFindings))
 	})
 }
 
-// troubleOf returns what is wrong with the object of a record, nil = nothing. The view has the findings about Gateways.
-func troubleOf(state *assemble.State, k record.Key) *trouble {
+// statusFinding returns the worst problem in the status of a record's object, or nil. It skips Gateways, whose findings
+// come from the view.
+func statusFinding(state *assemble.State, k record.Key) *finding {
 	switch k.Kind {
 	case record.KindRoute:
-		return routeTrouble(state, k)
+		return routeStatusFinding(state, k)
 	case record.KindListenerSet:
-		return setTrouble(state, k)
+		return listenerSetFinding(state, k)
 	case record.KindPolicy:
-		return policyTrouble(state, k)
+		return policyFinding(state, k)
 	case record.KindExport:
 		s, _ := state.ExportStatus(k)
-		return worst(k, api.Conditions(s.Conditions))
+		return worstFinding(k, api.Conditions(s.Conditions))
 	}
 	return nil
 }
 
-// worst returns the worst trouble among the parts of an object, each of which has conditions; nil = none. That a policy
-// closes one part does not hide an error of another.
-func worst(k record.Key, parts ...[]api.Condition) (t *trouble) {
-	rank := func(t *trouble) int {
+// worstFinding returns the worst finding among the parts of an object, each of which has its own conditions, or nil. An
+// error in one part outranks another part that fails closed because of a policy.
+func worstFinding(k record.Key, parts ...[]api.Condition) (t *finding) {
+	rank := func(t *finding) int {
 		switch {
 		case t == nil:
 			return 0
 		case t.Severity != api.SeverityError:
 			return 1
-		case rootcause.IsClosed(t.Reason):
+		case rootcause.IsFailClosed(t.Reason):
 			return 2
 		}
 		return 3
@@ -190,15 +194,15 @@ func worst(k record.Key, parts ...[]api.Condition) (t *trouble) {
 	return t
 }
 
-// firstError returns the first error that conditions show, or else the first warning; nil = neither.
-func firstError(k record.Key, conditions []api.Condition) (warning *trouble) {
+// firstError returns the first error in conditions, or else the first warning. It returns nil if there is neither.
+func firstError(k record.Key, conditions []api.Condition) (warning *finding) {
 	for i, c := range conditions {
 		if !c.Bad() {
 			continue
 		}
 		c = *api.Cause(conditions[i:])
-		t := &trouble{key: k, Finding: api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason,
-			Message: clip(c.Message), Code: c.Code, Cause: c.Cause}}
+		t := &finding{key: k, Finding: api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason,
+			Message: truncateText(c.Message), Code: c.Code, Cause: c.Cause}}
 		if t.Severity == api.SeverityError {
 			return t
 		}
@@ -207,25 +211,25 @@ func firstError(k record.Key, conditions []api.Condition) (warning *trouble) {
 	return warning
 }
 
-// caughtUp is the convergence with which objects are examined. Proxies that lag are a finding of their own, and not one
-// for each of their routes.
-func caughtUp(string) status.Convergence { return statusview.CaughtUp }
+// assumeConverged reports every fleet as converged, and is used when objects are examined. Lagging proxies get a
+// finding of their own instead of a finding on each of their routes.
+func assumeConverged(string) status.Convergence { return statusview.FullyConverged }
 
-func routeTrouble(state *assemble.State, k record.Key) *trouble {
+func routeStatusFinding(state *assemble.State, k record.Key) *finding {
 	s, _ := state.RouteStatus(k)
 	var parts [][]api.Condition
-	for _, p := range statusview.ComposedParents(s, caughtUp) {
+	for _, p := range statusview.ComposedParents(s, assumeConverged) {
 		parts = append(parts, p.Conditions)
 	}
-	t := worst(k, parts...)
+	t := worstFinding(k, parts...)
 	if t != nil {
 		t.Graph, t.index, t.gateways = &t.Subject, s.Index, gatewaysOf(k, s)
-		t.Hostnames, _ = head(s.Hostnames, 3)
+		t.Hostnames, _ = truncateList(s.Hostnames, 3)
 	}
 	return t
 }
 
-// parentKey returns the record of the Gateway or ListenerSet that a route names.
+// parentKey returns the record key of the Gateway or ListenerSet that a route's parentRef names.
 func parentKey(route record.Key, ref gatewayv1.ParentReference) record.Key {
 	k := record.Key{Cluster: route.Cluster, Namespace: route.Namespace, Kind: record.KindGateway, Name: string(ref.Name)}
 	if ref.Namespace != nil {
@@ -250,9 +254,10 @@ func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
 	return slices.Compact(out)
 }
 
-// listenersOf returns the listeners of a ListenerSet, named as in a graph.
-func listenersOf(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Listener, own []api.Condition) {
-	st := status.ListenerSet(s, statusview.CaughtUp, metav1.Time{}, gatewayv1.ListenerSetStatus{})
+// listenerSetListeners returns the listeners of a ListenerSet, named namespace/set/listener as in a graph, and the
+// ListenerSet's own conditions.
+func listenerSetListeners(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Listener, own []api.Condition) {
+	st := status.ListenerSet(s, statusview.FullyConverged, metav1.Time{}, gatewayv1.ListenerSetStatus{})
 	listeners = api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
 	for i, l := range statusview.WithCauses(listeners, s.Problems) {
 		listeners[i].Name = record.Join(k.Namespace, k.Name, l.Name)
@@ -260,19 +265,19 @@ func listenersOf(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Li
 	return listeners, statusview.Conditions(st.Conditions, s.Problems[""])
 }
 
-func setTrouble(state *assemble.State, k record.Key) *trouble {
+func listenerSetFinding(state *assemble.State, k record.Key) *finding {
 	s, ok := state.ListenerSetStatus(k)
 	if !ok {
 		return nil
 	}
-	listeners, own := listenersOf(k, s)
+	listeners, own := listenerSetListeners(k, s)
 	var parts [][]api.Condition
-	for _, l := range listeners { // they are more precise
+	for _, l := range listeners { // Prefer the conditions of listeners, which are more precise.
 		parts = append(parts, l.Conditions)
 	}
-	t := worst(k, parts...)
+	t := worstFinding(k, parts...)
 	if t == nil || t.Severity != api.SeverityError {
-		t = worst(k, append(parts, own)...)
+		t = worstFinding(k, append(parts, own)...)
 	}
 	if t != nil {
 		t.Graph, t.index, t.gateways = new(refOf(s.Gateway)), s.Index, []record.Key{s.Gateway}
@@ -280,12 +285,12 @@ func setTrouble(state *assemble.State, k record.Key) *trouble {
 	return t
 }
 
-func policyTrouble(state *assemble.State, k record.Key) *trouble {
+func policyFinding(state *assemble.State, k record.Key) *finding {
 	s, _ := state.PolicyStatus(k)
-	if len(s.Ancestors) == 0 && s.Unserved == nil { // it has no status, and affects no request
+	if len(s.Ancestors) == 0 && s.Unserved == nil { // The policy has no status, and affects no request.
 		return nil
 	}
-	t := worst(k, statusview.PolicyConditions(s))
+	t := worstFinding(k, statusview.PolicyConditions(s))
 	if t == nil || len(s.Ancestors) == 0 {
 		return t
 	}
@@ -302,18 +307,18 @@ func policyTrouble(state *assemble.State, k record.Key) *trouble {
 	return t
 }
 
-// routeFinding returns what is wrong with a route, its listeners or its backends, nil = nothing.
+// routeFinding returns the problem with a route, its listeners or its backends, or nil if there is none.
 func (s *Survey) routeFinding(k record.Key) *api.Finding {
-	s.examining.Lock()
-	defer s.examining.Unlock()
-	t := routeTrouble(s.state, k)
+	s.examineMu.Lock()
+	defer s.examineMu.Unlock()
+	t := routeStatusFinding(s.state, k)
 	if t != nil && t.Severity == api.SeverityError {
 		return &t.Finding
 	}
 	status, _ := s.state.RouteStatus(k)
 	bindings, now := s.state.Bindings(k), time.Now()
 	for _, p := range status.Parents {
-		if _, f := s.entrance(k, status.Hostnames, p, bindings, now); f != nil {
+		if _, f := s.inspectParent(k, status.Hostnames, p, bindings, now); f != nil {
 			return f
 		}
 	}

@@ -8,36 +8,37 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// WithReports returns the clusters, extended by what their readers report, because the leader of a large group
-// does not read them all. It calls reports at most once, and not for Cluster.Release.
+// WithReports wraps each cluster so that it also reflects the reports of the replicas that read it. The leader of a
+// large group does not read every cluster itself. The reports function is called at most once, and never by
+// Cluster.Release.
 func WithReports(clusters map[string]Cluster, reports func() map[string]shard.Report) (out []Cluster) {
-	readings := sync.OnceValue(func() map[string]reading {
-		all := map[string]reading{}
+	readings := sync.OnceValue(func() map[string]readerState {
+		all := map[string]readerState{}
 		for _, r := range reports() {
 			for _, c := range r.Clusters {
 				if known := all[c.Name]; c.Synced && !c.Idle {
-					all[c.Name] = reading{known.listed || !c.Disconnected, known.holding || c.Holding}
+					all[c.Name] = readerState{known.listed || !c.Disconnected, known.holding || c.Holding}
 				}
 			}
 		}
 		return all
 	})
 	for name, c := range clusters {
-		out = append(out, reported{c, func() reading { return readings()[name] }})
+		out = append(out, clusterWithReports{c, func() readerState { return readings()[name] }})
 	}
 	return out
 }
 
-// reading is what the readers of one cluster report.
-type reading struct{ listed, holding bool }
+// readerState combines the reports of all readers of one cluster.
+type readerState struct{ listed, holding bool }
 
-type reported struct {
+type clusterWithReports struct {
 	Cluster
-	others func() reading
+	readers func() readerState
 }
 
-func (r reported) HasListed() bool { return r.Cluster.HasListed() || r.others().listed }
+func (r clusterWithReports) HasListed() bool { return r.Cluster.HasListed() || r.readers().listed }
 
-func (r reported) Holding(controllers []string) bool {
-	return r.Cluster.Holding(controllers) || r.others().holding
+func (r clusterWithReports) Holding(controllers []string) bool {
+	return r.Cluster.Holding(controllers) || r.readers().holding
 }

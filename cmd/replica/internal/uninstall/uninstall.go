@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package uninstall removes Fleetgate's finalizers when its installation is deleted, and takes a replica out of the
-// group when its pod is scaled away. What no replica could remove, fleetgate check finds.
+// Package uninstall removes Fleetgate's finalizers when its installation is deleted, and removes a replica from the
+// group when a scale-down deletes its pod. The command fleetgate check lists any finalizers that no replica could
+// remove.
 package uninstall
 
 import (
@@ -21,21 +22,23 @@ import (
 
 const (
 	checkInterval = 5 * time.Second // how often the leader checks whether the installation is being deleted
-	// settleTime is how long a finalizer can be on its way to a class and back to this replica's copy: one request, and
-	// as long again for the watch.
+	// settleTime is how long it can take until a finalizer that is added to a GatewayClass appears in this replica's
+	// cache: one request timeout for the write, and another for the watch.
 	settleTime = 2 * kubeclient.RequestTimeout
-	// releaseTimeout limits the removal of all finalizers, and lastTimeout a last attempt for those of the installation.
-	// Both are within the pod's grace period, and the minute for which the token of a deleted account is accepted.
-	releaseTimeout = 30 * time.Second
-	lastTimeout    = 10 * time.Second
-	// retireTimeout limits how long a replica that is scaled away waits to leave the group. The pod's grace period is
+	// releaseTimeout limits the removal of all finalizers. lastAttemptTimeout limits a final attempt to remove the
+	// installation's own finalizers. Both fit within the pod's grace period, and within the minute for which the token
+	// of a deleted service account is still accepted.
+	releaseTimeout     = 30 * time.Second
+	lastAttemptTimeout = 10 * time.Second
+	// retireTimeout limits how long a replica waits to leave the group after a scale-down. The pod's grace period is
 	// longer.
 	retireTimeout = 30 * time.Second
-	// retireCheckTimeout limits how long a replica that stops for another reason keeps its proxies waiting.
+	// retireCheckTimeout limits the check for a scale-down, which keeps the proxies of every stopping replica waiting.
 	retireCheckTimeout = 3 * time.Second
 )
 
-// Installation is the set of Kubernetes objects that a replica was installed with, as in installation.Lifecycle.
+// Installation is the set of Kubernetes objects that a replica was installed with. installation.Lifecycle implements
+// it.
 type Installation interface {
 	Stays(ctx context.Context) (bool, error)
 	Prepare(ctx context.Context) (stays bool, err error)
@@ -44,37 +47,39 @@ type Installation interface {
 	ScaledAway(pod string) bool
 }
 
-// Cluster is a member cluster in which GatewayClasses may have Fleetgate's finalizer, as in kube.Source.
+// Cluster is a member cluster in which GatewayClasses may have Fleetgate's finalizer. kube.Source implements it.
 type Cluster interface {
 	HasListed() bool
 	Holding(controllers []string) bool
 	Release(ctx context.Context, controllers []string) error
 }
 
-// Watcher follows the installation of one replica. The zero Watcher belongs to a replica outside of a Pod, and does
-// nothing.
+// Watcher watches the installation of one replica for deletion. The zero Watcher is for a replica that runs outside of
+// a Pod, and does nothing.
 type Watcher struct {
-	Installation Installation // nil = other replicas remove the finalizers, or none does
-	// Voter is set for a voter in another cluster. It adds no finalizer, because it cannot tell when the installation
-	// is deleted: a replica of the home cluster adds it when it leads again.
-	Voter       bool
+	Installation Installation // nil if this replica is not responsible for removing finalizers
+	// RemoteVoter is set for a voter outside the home cluster. Such a voter adds no finalizer, because it cannot tell
+	// when the installation is deleted. A replica in the home cluster adds the finalizer when it becomes the leader.
+	RemoteVoter bool
 	Pod         string
 	Controllers []string
 	Clusters    func() []Cluster
 	Log         *slog.Logger
 
-	mu      sync.Mutex // keeps MayHold from coming between the decision to release the installation and the release
-	settles time.Time  // until then, a class may have a finalizer that Clusters does not show
+	// mu keeps MayHold from running between the decision to release the installation and the release.
+	mu sync.Mutex
+	// Until unsettledUntil, a GatewayClass may have a finalizer that Clusters does not show yet.
+	unsettledUntil time.Time
 }
 
 // MayHold reports whether a finalizer may be added to a GatewayClass.
 func (w *Watcher) MayHold(ctx context.Context) (bool, error) {
-	if w.Voter || w.Installation == nil {
-		return !w.Voter, nil
+	if w.RemoteVoter || w.Installation == nil {
+		return !w.RemoteVoter, nil
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.settles = time.Now().Add(settleTime)
+	w.unsettledUntil = time.Now().Add(settleTime)
 	return w.Installation.Keep(ctx, true)
 }
 
@@ -85,7 +90,7 @@ func (w *Watcher) Lead(ctx context.Context) {
 		return
 	}
 	w.mu.Lock()
-	w.settles = time.Now().Add(settleTime) // The last leader may just have added a finalizer.
+	w.unsettledUntil = time.Now().Add(settleTime) // The previous leader may just have added a finalizer.
 	w.mu.Unlock()
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
@@ -102,19 +107,20 @@ func (w *Watcher) Lead(ctx context.Context) {
 }
 
 func (w *Watcher) reconcile(ctx context.Context) error {
-	stays, err := w.keep(ctx)
+	stays, err := w.syncFinalizers(ctx)
 	if err != nil || stays {
 		return err
 	}
-	return w.release(ctx)
+	return w.removeFinalizers(ctx)
 }
 
-// keep holds the installation if a class is held, and releases it if it is certain that none is.
-func (w *Watcher) keep(ctx context.Context) (stays bool, err error) {
+// syncFinalizers puts finalizers on the installation if any GatewayClass has a finalizer. It removes them once it is
+// certain that no GatewayClass has one.
+func (w *Watcher) syncFinalizers(ctx context.Context) (stays bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clusters := w.Clusters()
-	unknown := time.Now().Before(w.settles) ||
+	unknown := time.Now().Before(w.unsettledUntil) ||
 		slices.ContainsFunc(clusters, func(c Cluster) bool { return !c.HasListed() })
 	holding := slices.ContainsFunc(clusters, func(c Cluster) bool { return c.Holding(w.Controllers) })
 	if unknown && !holding {
@@ -123,8 +129,9 @@ func (w *Watcher) keep(ctx context.Context) (stays bool, err error) {
 	return w.Installation.Keep(ctx, holding)
 }
 
-// release removes the finalizer from every GatewayClass, and then from the objects that grant the permission to do so.
-func (w *Watcher) release(ctx context.Context) error {
+// removeFinalizers removes the finalizer from every GatewayClass, and then from the objects that grant the permission
+// to do so.
+func (w *Watcher) removeFinalizers(ctx context.Context) error {
 	var errs []error
 	for _, c := range w.Clusters() {
 		errs = append(errs, c.Release(ctx, w.Controllers))
@@ -140,8 +147,8 @@ func (w *Watcher) ScaledAway(pod string) bool {
 	return w.Installation != nil && w.Installation.ScaledAway(pod)
 }
 
-// Retire calls leaveGroup if this replica's pod does not come back. Otherwise two of three replicas that are removed at
-// once would cost the group its quorum.
+// Retire calls leaveGroup if a scale-down has removed this replica's pod. Without this, removing two of three replicas
+// at once would cost the group its quorum.
 func (w *Watcher) Retire(leaveGroup func(context.Context) error) {
 	if w.Installation == nil {
 		return
@@ -160,14 +167,15 @@ func (w *Watcher) Retire(leaveGroup func(context.Context) error) {
 	w.Log.Info("the StatefulSet was scaled down: this replica has left the group")
 }
 
-const findLeftovers = "fleetgate --context NAME check lists what remains in a cluster"
+const leftoversHint = "fleetgate --context NAME check lists what remains in a cluster"
 
 // Leave removes all finalizers if the installation is being deleted. It does not depend on leadership: all replicas
-// stop at once, and each finds the work of the others done. Call it after this replica has left the group, so that no
-// finalizer is added again.
+// stop at once, and each skips the work that another has already done. Call it after this replica has left the group,
+// so that no finalizer is added again.
 //
-// Nobody tries again after the last replica has stopped, and the deletion of a namespace makes an API server slow. So
-// Leave ends early only if the installation stays, or if the API server is down or has revoked our rights.
+// Nothing retries after the last replica has stopped, and the deletion of a namespace makes an API server slow. So
+// Leave gives up early only if the installation is not being deleted, or if the API server is down or has revoked the
+// replica's permissions.
 func (w *Watcher) Leave() {
 	if w.Installation == nil {
 		return
@@ -183,11 +191,11 @@ func (w *Watcher) Leave() {
 		}
 		if err == nil {
 			deleted = true
-			err = w.release(ctx)
+			err = w.removeFinalizers(ctx)
 		}
 		if err == nil {
 			w.Log.Info("the installation is being deleted: removed all finalizers. Member clusters that were " +
-				"not removed still grant it permissions: " + findLeftovers)
+				"not removed still grant it permissions: " + leftoversHint)
 			return
 		}
 		w.Log.Warn("cannot make sure that no finalizer is left behind, retrying", "err", err)
@@ -195,9 +203,9 @@ func (w *Watcher) Leave() {
 	if !deleted {
 		return
 	}
-	last, done := context.WithTimeout(context.Background(), lastTimeout)
+	last, done := context.WithTimeout(context.Background(), lastAttemptTimeout)
 	defer done()
 	if err := w.Installation.Release(last); err != nil { // An unreachable cluster must not block the deletion.
-		w.Log.Warn("cannot release the installation: "+findLeftovers, "err", err)
+		w.Log.Warn("cannot release the installation: "+leftoversHint, "err", err)
 	}
 }

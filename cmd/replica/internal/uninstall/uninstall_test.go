@@ -92,7 +92,7 @@ func TestWhoMayAddAFinalizer(t *testing.T) {
 		want bool
 	}{
 		"outside of a Pod":           {&Watcher{}, true},
-		"a voter in another cluster": {&Watcher{Voter: true}, false},
+		"a voter in another cluster": {&Watcher{RemoteVoter: true}, false},
 		"installed":                  {&Watcher{Installation: &fakeInstallation{stays: true}}, true},
 		"being deleted":              {&Watcher{Installation: &fakeInstallation{}}, false},
 	} {

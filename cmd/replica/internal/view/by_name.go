@@ -5,9 +5,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// `fleetgate wait -f` asks for each of its objects by name. The functions below answer that without listing all others.
+// `fleetgate wait -f` queries each of its objects by name. The functions below answer these queries without listing
+// every object.
 
-// routeKeys returns the records of the routes that a query may select, sorted. They need not exist.
+// routeKeys returns the sorted keys of the routes that a query may select. The routes need not exist.
 func (b *Builder) routeKeys(q api.Query) (out []record.Key) {
 	if q.Namespace == "" || q.Name == "" {
 		return b.Pipeline.Routes()
@@ -27,7 +28,7 @@ func (b *Builder) attachedKeys(q api.Query) (out []record.Key) {
 	case q.Only != api.AllObjects && q.Only != api.ListenerSets && q.Only != api.Policies:
 		return nil
 	case q.Namespace == "" || q.Name == "":
-		return b.Pipeline.Attached()
+		return b.Pipeline.AttachedObjects()
 	}
 	for _, cluster := range b.Pipeline.Clusters() {
 		out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindListenerSet, Name: q.Name})

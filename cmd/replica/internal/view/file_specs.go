@@ -12,35 +12,37 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// fileSpecs caches the api.SpecHash of the objects in manifests. One file may have thousands, and `fleetgate wait` asks
-// about each of them.
-type fileSpecs struct {
+// specHashCache caches the api.SpecHash of the objects in manifest files. One file may contain thousands of objects,
+// and `fleetgate wait` asks about each of them.
+type specHashCache struct {
 	mu    sync.Mutex
-	files map[string]*specsOfFile
+	files map[string]*fileHashes
 }
 
-type specsOfFile struct {
-	// settled is nil if the file was read so soon after a change that another change may have the same time.
-	settled os.FileInfo
-	sum     [sha256.Size]byte
-	byKind  map[string]map[member.Ref]string // byKind has only the kinds that were asked for.
+type fileHashes struct {
+	// stableInfo is the file's metadata at the last read. It is nil if the file was read so soon after a change that a
+	// further change could have the same modification time.
+	stableInfo os.FileInfo
+	sum        [sha256.Size]byte
+	byKind     map[string]map[member.Ref]string // contains only the kinds that were requested
 }
 
 const (
-	fileTick     = 2 * time.Second // fileTick is the coarsest resolution of times in file systems.
-	maxFileSpecs = 1024            // maxFileSpecs is the number of files at which the cache is emptied.
+	modTimeResolution = 2 * time.Second // the coarsest timestamp resolution of any file system
+	maxCachedFiles    = 1024            // the number of files at which the cache is emptied
 )
 
-// of returns the hash of an object in the file of a position (file:line), "" if it is not there.
-func (f *fileSpecs) of(position string, ref member.Ref) string {
+// lookup returns the hash of an object in the file that position (file:line) names. It returns "" if the file does not
+// contain the object.
+func (f *specHashCache) lookup(position string, ref member.Ref) string {
 	name := position[:max(0, strings.LastIndex(position, ":"))]
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.files[name] == nil {
-		if f.files == nil || len(f.files) >= maxFileSpecs {
-			f.files = map[string]*specsOfFile{}
+		if f.files == nil || len(f.files) >= maxCachedFiles {
+			f.files = map[string]*fileHashes{}
 		}
-		f.files[name] = &specsOfFile{}
+		f.files[name] = &fileHashes{}
 	}
 	if f.files[name].refresh(name, ref.Kind) != nil {
 		return ""
@@ -49,19 +51,19 @@ func (f *fileSpecs) of(position string, ref member.Ref) string {
 }
 
 // refresh brings the hashes of one kind up to date.
-func (s *specsOfFile) refresh(name, kind string) error {
+func (s *fileHashes) refresh(name, kind string) error {
 	now := time.Now()
 	info, err := os.Stat(name)
-	if err != nil || s.byKind[kind] != nil && s.unchanged(info) {
+	if err != nil || s.byKind[kind] != nil && s.isUnchanged(info) {
 		return err
 	}
 	content, err := os.ReadFile(name)
 	if err != nil {
 		return err
 	}
-	s.settled = nil
-	if now.Sub(info.ModTime()) > fileTick {
-		s.settled = info
+	s.stableInfo = nil
+	if now.Sub(info.ModTime()) > modTimeResolution {
+		s.stableInfo = info
 	}
 	if sum := sha256.Sum256(content); sum != s.sum {
 		s.sum, s.byKind = sum, map[string]map[member.Ref]string{}
@@ -77,7 +79,7 @@ func (s *specsOfFile) refresh(name, kind string) error {
 	return nil
 }
 
-func (s *specsOfFile) unchanged(now os.FileInfo) bool {
-	return s.settled != nil && os.SameFile(s.settled, now) && s.settled.Size() == now.Size() &&
-		s.settled.ModTime().Equal(now.ModTime())
+func (s *fileHashes) isUnchanged(now os.FileInfo) bool {
+	return s.stableInfo != nil && os.SameFile(s.stableInfo, now) && s.stableInfo.Size() == now.Size() &&
+		s.stableInfo.ModTime().Equal(now.ModTime())
 }

@@ -14,9 +14,9 @@ import (
 
 // TestFileIsDecodedOncePerVersion: `fleetgate wait -f` asks about each object of a file.
 func TestFileIsDecodedOncePerVersion(t *testing.T) {
-	file, specs := filepath.Join(t.TempDir(), "routes.yaml"), new(fileSpecs)
+	file, specs := filepath.Join(t.TempDir(), "routes.yaml"), new(specHashCache)
 	ask := func() string {
-		return specs.of(file+":1", member.Ref{Kind: "HTTPRoute", Namespace: "shop", Name: "r0"})
+		return specs.lookup(file+":1", member.Ref{Kind: "HTTPRoute", Namespace: "shop", Name: "r0"})
 	}
 	write := func(routes int) (hash string, allocations float64) {
 		var b strings.Builder
@@ -44,7 +44,7 @@ func TestFileIsDecodedOncePerVersion(t *testing.T) {
 
 // TestFileChangesWithinOneTick: two versions of a file can have the same size and time.
 func TestFileChangesWithinOneTick(t *testing.T) {
-	file, specs, tick := filepath.Join(t.TempDir(), "route.yaml"), new(fileSpecs), time.Now().Add(time.Hour)
+	file, specs, tick := filepath.Join(t.TempDir(), "route.yaml"), new(specHashCache), time.Now().Add(time.Hour)
 	hashes := map[string]bool{}
 	for _, host := range []string{"a", "b"} {
 		text := "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {namespace: shop, name: r}\n" +
@@ -52,7 +52,7 @@ func TestFileChangesWithinOneTick(t *testing.T) {
 		if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chtimes(file, tick, tick)); err != nil {
 			t.Fatal(err)
 		}
-		hashes[specs.of(file+":1", member.Ref{Kind: "HTTPRoute", Namespace: "shop", Name: "r"})] = true
+		hashes[specs.lookup(file+":1", member.Ref{Kind: "HTTPRoute", Namespace: "shop", Name: "r"})] = true
 	}
 	if len(hashes) != 2 || hashes[""] {
 		t.Errorf("the hashes of two versions are %v", hashes)

@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// viewFormat returns the format level, and who is behind, from the replicas and proxies of a view. Only the leader
-// knows all of them.
+// viewFormat returns the format level, and lists the replicas and proxies of a view that do not support the target
+// level. Only the leader knows all replicas and proxies.
 func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now time.Time) *api.Format {
 	f := &api.Format{Level: b.Store.Level(), Target: format.Newest}
 	for _, beat := range beats {
@@ -36,7 +36,8 @@ func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now t
 	return f
 }
 
-// laggingEdges returns the edge replicas that are behind. During an upgrade, those that no replica feeds count too.
+// laggingEdges returns the edge replicas that do not support the target level. During an upgrade, it also includes the
+// clusters whose edge replicas are connected to no replica.
 func laggingEdges(clusters []store.Cluster, known map[string]shard.Report, f api.Format) (out []api.Laggard) {
 	fed := map[string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(known)) {

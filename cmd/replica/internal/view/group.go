@@ -14,24 +14,24 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Group returns a view without objects and member clusters.
+// Group returns a view of the group alone, without objects or member clusters.
 func (b *Builder) Group() api.View { return b.viewGroup(b.Membership.Heartbeats(), time.Now()) }
 
-// viewGroup returns a view without objects and member clusters.
+// viewGroup builds the view that Group returns from the given heartbeats.
 func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api.View {
 	index, hash := b.Store.StateHash()
 	v := api.View{APIVersion: api.Version, Kind: "View", ClusterID: b.Store.ClusterID(), Index: index, StateHash: hash,
 		Replicas: []api.Replica{}, Gateways: []api.Gateway{}, ListenerSets: []api.ListenerSet{}, Routes: []api.Route{},
 		Policies: []api.Policy{}, Shards: []api.Shard{}}
 	v.Proxies = slices.DeleteFunc(withoutReplaced(b.Statuses.Acks.All(), b.Store.Fleet), func(p xds.Report) bool {
-		return !p.Connected && b.Pipeline.Due(p.Fleet, math.MaxUint64) == 0 // Its Gateway is gone too.
+		return !p.Connected && b.Pipeline.Due(p.Fleet, math.MaxUint64) == 0 // The proxy's Gateway is gone too.
 	})
 	v.Leader = b.Membership.LeaderID()
 	if v.Leader == "" {
-		v.Notice = b.Membership.NoLeader()
+		v.Notice = b.Membership.ExplainNoLeader()
 		v.Proxies = b.Pipeline.Server().Proxies()
 	}
-	b.Describe(&v)
+	b.AddRoleInfo(&v)
 	own, votes := b.Membership.Session(), map[string]bool{}
 	if own != nil {
 		for _, m := range own.Group.Members() {
@@ -77,7 +77,7 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 // their pods.
 func withoutReplaced(proxies []xds.Report, fleet func(name string) (store.Fleet, bool)) []xds.Report {
 	return slices.DeleteFunc(proxies, func(p xds.Report) bool {
-		if p.Connected || p.Crashes.Since(time.Now().Add(-time.Minute)) > 0 { // A crashing pod is not listed.
+		if p.Connected || p.Crashes.Since(time.Now().Add(-time.Minute)) > 0 { // A fleet does not list a crashing pod.
 			return false
 		}
 		state, ok := fleet(p.Fleet)
@@ -108,8 +108,8 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 	}
 }
 
-// viewNamespaces fills in the namespaces of the clusters that have been read.
-func (b *Builder) viewNamespaces(clusters []api.MemberCluster) {
+// addNamespaces fills in the namespaces of the clusters that have been read.
+func (b *Builder) addNamespaces(clusters []api.MemberCluster) {
 	own := b.Membership.Session()
 	if own == nil {
 		return
@@ -121,8 +121,8 @@ func (b *Builder) viewNamespaces(clusters []api.MemberCluster) {
 	}
 }
 
-// knowledge describes how complete a view of this replica is: it lists the replicas whose reports are missing.
-func (b *Builder) knowledge(replicas []api.Replica, known map[string]shard.Report, now time.Time) api.Knowledge {
+// viewKnowledge describes how complete this replica's view is, by listing the replicas whose reports are missing.
+func (b *Builder) viewKnowledge(replicas []api.Replica, known map[string]shard.Report, now time.Time) api.Knowledge {
 	k := api.Knowledge{Replica: b.Pod, Time: now.UTC().Truncate(time.Second)}
 	if g := b.Membership.Group(); g != nil {
 		k.Replica, k.IsLeader = g.ID(), g.IsLeader()

@@ -20,7 +20,7 @@ func TestReplicaOutsideOfTheGroupSaysSo(t *testing.T) {
 	c, m := replicatest.NewCommitted(t), session.NewMembership()
 	m.Standing = &standing.Monitor{}
 	c.Apply(store.Command{Replica: &store.Replica{ID: "other", Raft: "other:17000"}})
-	b := &Builder{Store: c.DB, Pipeline: servingtest.Pipeline(t, c, nil), Membership: m, Describe: func(*api.View) {},
+	b := &Builder{Store: c.DB, Pipeline: servingtest.Pipeline(t, c, nil), Membership: m, AddRoleInfo: func(*api.View) {},
 		Statuses: statuses.New(nil, metrics.New(), slog.New(slog.DiscardHandler))}
 	v := b.Group()
 	if v.Leader != "" || !strings.Contains(v.Notice, "not a member of the group yet") {

@@ -13,23 +13,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// listing collects the part of a statusView.
-type listing struct {
+// partBuilder collects the objects of a statusView into a viewPart.
+type partBuilder struct {
 	statusView
-	part
+	viewPart
 	query api.Query
 	page  *admin.Page
 }
 
 // list returns the objects that a query selects.
-func (b statusView) list(q api.Query) part {
-	l := &listing{statusView: b, query: q, page: admin.NewPage(q)}
+func (b statusView) list(q api.Query) viewPart {
+	l := &partBuilder{statusView: b, query: q, page: admin.NewPage(q)}
 	for k := range l.page.Keys(b.Pipeline.Gateways) {
 		if !l.selects(api.Gateways, k) {
 			continue
 		}
 		if g, ok := b.viewGateway(k); ok {
-			l.add(entry{Cluster: k.Cluster, Gateway: &g})
+			l.add(objectEntry{Cluster: k.Cluster, Gateway: &g})
 		}
 	}
 	l.addRoutes()
@@ -37,20 +37,20 @@ func (b statusView) list(q api.Query) part {
 	l.addExports()
 	l.More = l.page.Continue() != ""
 	if q.Fresh {
-		b.findUnread(l.Entries)
+		b.markUnreadChanges(l.Entries)
 	}
-	return l.part
+	return l.viewPart
 }
 
-// add adds the object of the last key, with its state in its member cluster.
-func (l *listing) add(e entry) {
+// add appends the entry for the key that l.page returned last, and fills in the object's state in its member cluster.
+func (l *partBuilder) add(e objectEntry) {
 	if l.query.Limit > 0 {
 		e.At = new(l.page.Last())
 	}
 	if ref, state := e.object(); state != nil {
-		*state = l.newest(ref.Cluster, ref.Kind, ref.Namespace, ref.Name, l.query.Specs)
+		*state = l.memberState(ref.Cluster, ref.Kind, ref.Namespace, ref.Name, l.query.Specs)
 		if l.query.Selector != "" {
-			e.Labels = l.labels(ref)
+			e.Labels = l.objectLabels(ref)
 		}
 	}
 	if e.LiveParents == 0 {
@@ -60,24 +60,24 @@ func (l *listing) add(e entry) {
 }
 
 // addRoutes adds the routes that the query selects.
-func (l *listing) addRoutes() {
+func (l *partBuilder) addRoutes() {
 	q, cache := l.query, &l.Statuses.RouteViews
-	if l.basis == "" {
+	if l.cacheKey == "" {
 		cache = &admin.RouteViews{}
 	}
-	basis := func() string { return fmt.Sprint(l.Pipeline.LastRebuild(), l.basis, l.detached) }
+	basis := func() string { return fmt.Sprint(l.Pipeline.LastRebuild(), l.cacheKey, l.detached) }
 	view := func(k record.Key) (api.Route, bool) {
-		if !l.has(k.Cluster) {
+		if !l.hasCluster(k.Cluster) {
 			return api.Route{}, false
 		}
 		return l.viewRoute(k)
 	}
-	switch counts := l.counts || l.basis != ""; {
+	switch counts := l.countRoutes || l.cacheKey != ""; {
 	case counts && q == api.Query{OmitLive: true}:
 		var others []api.Route
 		l.LiveRoutes, others = cache.Read(basis(), l.Pipeline.Routes, view)
 		for i := range others {
-			l.add(entry{Cluster: others[i].Cluster, Route: &others[i]})
+			l.add(objectEntry{Cluster: others[i].Cluster, Route: &others[i]})
 		}
 	case counts && q == api.Query{Only: api.Gateways, OmitLive: true}:
 		l.RouteCount = new(cache.Count(basis(), l.Pipeline.Routes, view))
@@ -90,24 +90,24 @@ func (l *listing) addRoutes() {
 	}
 }
 
-func (l *listing) addRoute(k record.Key) {
+func (l *partBuilder) addRoute(k record.Key) {
 	rt, ok := l.viewRoute(k)
 	switch omitted := l.query.OmitLive && rt.IsLive(); {
 	case !ok:
 	case omitted && (l.query.Limit == 0 || len(rt.Parents) == 0):
 		l.LiveRoutes += len(rt.Parents)
-	case omitted: // It may lie beyond the end of the merged page.
-		l.add(entry{Cluster: k.Cluster, LiveParents: len(rt.Parents)})
+	case omitted: // The route may lie beyond the end of the merged page, so mergeParts counts it.
+		l.add(objectEntry{Cluster: k.Cluster, LiveParents: len(rt.Parents)})
 	default:
 		if l.query.Name != "" {
-			rt.Proxies = l.proxiesOfRoute(rt)
+			rt.Proxies = l.countRouteProxies(rt)
 		}
-		l.add(entry{Cluster: k.Cluster, Route: &rt})
+		l.add(objectEntry{Cluster: k.Cluster, Route: &rt})
 	}
 }
 
 // addExports adds the ServiceExports that have a problem, if the query selects all kinds of objects.
-func (l *listing) addExports() {
+func (l *partBuilder) addExports() {
 	if l.query.Only != api.AllObjects {
 		return
 	}
@@ -115,37 +115,37 @@ func (l *listing) addExports() {
 		s, ok := l.Pipeline.Export(k)
 		if conditions := api.Conditions(s.Conditions); ok && l.selects(api.AllObjects, k) &&
 			api.FirstBad(conditions) != nil {
-			l.add(entry{Cluster: k.Cluster, Export: &api.Export{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
-				Conditions: conditions, Where: l.where(k.Cluster, s.Object)}})
+			l.add(objectEntry{Cluster: k.Cluster, Export: &api.Export{Cluster: k.Cluster, Namespace: k.Namespace,
+				Name: k.Name, Conditions: conditions, Where: l.filePosition(k.Cluster, s.Object)}})
 		}
 	}
 }
 
-// selects reports whether the object of a record belongs to the part.
-func (l *listing) selects(kind api.Objects, k record.Key) bool {
+// selects reports whether the object with key k belongs in this part of the view.
+func (l *partBuilder) selects(kind api.Objects, k record.Key) bool {
 	_, namespace, name := translate.ObjectOf(k)
-	return l.query.Selects(kind, k.Cluster, namespace, name) && l.has(k.Cluster)
+	return l.query.Selects(kind, k.Cluster, namespace, name) && l.hasCluster(k.Cluster)
 }
 
 // addAttached adds the ListenerSets and policies that the query selects.
-func (l *listing) addAttached() {
+func (l *partBuilder) addAttached() {
 	for k := range l.page.Keys(func() []record.Key { return l.attachedKeys(l.query) }) {
 		if l.selects(api.ListenerSets, k) {
 			if set, ok := l.viewListenerSet(k); ok {
-				l.add(entry{Cluster: k.Cluster, ListenerSet: &set})
+				l.add(objectEntry{Cluster: k.Cluster, ListenerSet: &set})
 			}
 		}
 		if l.selects(api.Policies, k) {
 			if p, ok := l.viewPolicy(k); ok {
-				l.add(entry{Cluster: k.Cluster, Policy: &p})
+				l.add(objectEntry{Cluster: k.Cluster, Policy: &p})
 			}
 		}
 	}
 }
 
-// newest describes an object as it is in its member cluster. Unless the cluster was read completely, a missing object
-// is not reported as deleted.
-func (b *Builder) newest(cluster, kind, namespace, name string, specs bool) api.MemberState {
+// memberState describes an object as it is in its member cluster. A missing object is reported as deleted only if the
+// cluster has been read completely.
+func (b *Builder) memberState(cluster, kind, namespace, name string, specs bool) api.MemberState {
 	own := b.Membership.Session()
 	if own == nil {
 		return api.MemberState{}
@@ -167,13 +167,14 @@ func (b *Builder) newest(cluster, kind, namespace, name string, specs bool) api.
 	return out
 }
 
-// labels returns the labels of an object in its member cluster, or nil if they are unknown. Records lack them.
-func (b *Builder) labels(of api.Ref) *map[string]string {
+// objectLabels returns the labels of an object in its member cluster, or nil if they are unknown. Records do not store
+// labels.
+func (b *Builder) objectLabels(ref api.Ref) *map[string]string {
 	own := b.Membership.Session()
 	if own == nil {
 		return nil
 	}
-	packed := own.Manager.Object(of.Cluster, of.Kind, of.Namespace, of.Name)
+	packed := own.Manager.Object(ref.Cluster, ref.Kind, ref.Namespace, ref.Name)
 	if packed == nil {
 		return nil
 	}
@@ -181,13 +182,14 @@ func (b *Builder) labels(of api.Ref) *map[string]string {
 	if err != nil {
 		return nil
 	}
-	labels := map[string]string{} // In JSON, a nil map would mean that they are unknown.
+	labels := map[string]string{} // In JSON, a nil map would mean that the labels are unknown.
 	maps.Copy(labels, o.GetLabels())
 	return &labels
 }
 
-// where returns the location of an object (file:line) in a directory, "" in other clusters.
-func (b *Builder) where(cluster string, o record.Object) string {
+// filePosition returns the position (file:line) of an object that was read from a directory of manifests. It returns ""
+// for any other kind of cluster.
+func (b *Builder) filePosition(cluster string, o record.Object) string {
 	if src, ok := b.Registry.Source(cluster).(interface {
 		Where(kind, namespace, name string) string
 	}); ok {
@@ -196,7 +198,7 @@ func (b *Builder) where(cluster string, o record.Object) string {
 	return ""
 }
 
-func (b *Builder) created(cluster, kind, namespace, name string) int64 {
+func (b *Builder) creationTime(cluster, kind, namespace, name string) int64 {
 	if own := b.Membership.Session(); own != nil {
 		if o := own.Manager.Object(cluster, kind, namespace, name); o != nil {
 			if !o.Created.IsZero() {
@@ -219,8 +221,8 @@ func (b statusView) viewGateway(k record.Key) (api.Gateway, bool) {
 	c := b.Statuses.State.Converged(record.FleetName(k.Cluster, k.Namespace, k.Name), s.Index, k)
 	st := b.gatewayStatus(k, s, c)
 	g := api.Gateway{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name, Class: s.Class, Addresses: []string{},
-		Programmed: "Unknown", Created: b.created(k.Cluster, "Gateway", k.Namespace, k.Name),
-		Where:      b.where(k.Cluster, s.Object),
+		Programmed: "Unknown", Created: b.creationTime(k.Cluster, "Gateway", k.Namespace, k.Name),
+		Where:      b.filePosition(k.Cluster, s.Object),
 		Generation: s.Object.Generation, Index: s.Index, Proxies: c.Counted, Acked: c.Acked,
 		Conditions: statusview.Conditions(st.Conditions, s.Problems[""])}
 	for _, a := range st.Addresses {
@@ -244,9 +246,9 @@ func (b statusView) viewListenerSet(k record.Key) (api.ListenerSet, bool) {
 	listeners := api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
 	return api.ListenerSet{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
 		Gateway: s.Gateway.Namespace + "/" + s.Gateway.Name,
-		Created: b.created(k.Cluster, s.Object.Kind, k.Namespace, k.Name), Generation: s.Object.Generation,
+		Created: b.creationTime(k.Cluster, s.Object.Kind, k.Namespace, k.Name), Generation: s.Object.Generation,
 		Index: s.Index, Listeners: statusview.WithCauses(listeners, s.Problems),
-		Conditions: statusview.Conditions(st.Conditions, s.Problems[""]), Where: b.where(k.Cluster, s.Object)}, true
+		Conditions: statusview.Conditions(st.Conditions, s.Problems[""]), Where: b.filePosition(k.Cluster, s.Object)}, true
 }
 
 func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {
@@ -255,9 +257,9 @@ func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 		return api.Policy{}, false
 	}
 	return api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
-		Created:    b.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
-		Generation: s.Object.Generation, Where: b.where(k.Cluster, s.Object), Global: s.Global,
-		Ancestors: statusview.Ancestors(s, b.policyStatus(k, s), b.isOurs)}, true
+		Created:    b.creationTime(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
+		Generation: s.Object.Generation, Where: b.filePosition(k.Cluster, s.Object), Global: s.Global,
+		Ancestors: statusview.Ancestors(s, b.policyStatus(k, s), b.isOurController)}, true
 }
 
 func (b statusView) viewRoute(k record.Key) (api.Route, bool) {
@@ -267,8 +269,9 @@ func (b statusView) viewRoute(k record.Key) (api.Route, bool) {
 	}
 	out := api.Route{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Hostnames: s.Hostnames, Generation: s.Object.Generation, Index: s.Index,
-		Created: b.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
-		Where:   b.where(k.Cluster, s.Object), Parents: statusview.Parents(s, b.routeStatus(k, s), b.isOurs)}
+		Created: b.creationTime(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
+		Where:   b.filePosition(k.Cluster, s.Object),
+		Parents: statusview.Parents(s, b.routeStatus(k, s), b.isOurController)}
 	if out.Hostnames == nil {
 		out.Hostnames = []string{}
 	}

@@ -19,14 +19,14 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 )
 
-// Only the writer of a member cluster has both its objects and the ACKs of its proxies. So the leader merges the
-// objects of a view from parts: its own, and one of each other writer.
+// Only the writer of a member cluster has both the cluster's objects and the ACKs of its proxies. So the leader merges
+// a view from parts: its own part, and one part from each other writer.
 
-// partCall asks a writer for its part.
-const partCall call.Call[partRequest, part] = "view-part"
+// viewPartCall asks a writer for its part of a view.
+const viewPartCall call.Call[partRequest, viewPart] = "view-part"
 
-// catchUpTimeout is how long a writer may take to learn that it is one, and to serve the leader's index. Together with
-// the time of findUnread, it is less than admin.PartTimeout.
+// catchUpTimeout is how long a writer may take to learn of its assignment and to serve the leader's index. Its sum with
+// the timeout in markUnreadChanges is less than admin.PartTimeout.
 const catchUpTimeout = time.Second
 
 type partRequest struct {
@@ -36,31 +36,32 @@ type partRequest struct {
 	Index    uint64
 }
 
-// part has the objects of some clusters that a query selects, in the order of the view.
-type part struct {
-	Entries    []entry
-	LiveRoutes int        // LiveRoutes is api.View.LiveRoutes, if the view has no pages.
+// viewPart holds the objects that a query selects in one writer's clusters, in the order of the view.
+type viewPart struct {
+	Entries    []objectEntry
+	LiveRoutes int        // see api.View; set only if the view is not paginated
 	RouteCount *api.Count // see api.View
-	More       bool       // More means that there may be objects beyond the page.
-	Behind     []string   // Behind has the clusters that are left out, because the writer is not ready for them.
+	More       bool       // there may be more objects beyond this page
+	Behind     []string   // the clusters that are left out because the writer has not caught up
 }
 
-// entry is one object. Exactly one of the fields from Gateway to LiveParents is set.
-type entry struct {
+// objectEntry is one object of a viewPart. Exactly one of the fields from Gateway to LiveParents is set.
+type objectEntry struct {
 	Cluster     string
-	At          *api.Position    `json:",omitempty"` // At is nil if the view has no pages.
+	At          *api.Position    `json:",omitempty"` // nil if the view is not paginated
 	Gateway     *api.Gateway     `json:",omitempty"`
 	ListenerSet *api.ListenerSet `json:",omitempty"`
 	Route       *api.Route       `json:",omitempty"`
 	Policy      *api.Policy      `json:",omitempty"`
 	Export      *api.Export      `json:",omitempty"`
-	LiveParents int              `json:",omitempty"` // LiveParents counts those of a route that is omitted.
-	// Labels is nil if they are unknown, or if the query has no selector.
+	LiveParents int              `json:",omitempty"` // the number of parents of an omitted live route
+	// Labels is nil if the labels are unknown, or if the query has no selector.
 	Labels *map[string]string `json:",omitempty"`
 }
 
-// object returns what identifies the object of an entry, and its state in its cluster. That is nil if it has none.
-func (e entry) object() (api.Ref, *api.MemberState) {
+// object returns a reference to the entry's object, and a pointer to its member state. The pointer is nil for entries
+// that have no member state.
+func (e objectEntry) object() (api.Ref, *api.MemberState) {
 	ref := func(kind, namespace, name string) api.Ref {
 		return api.Ref{Cluster: e.Cluster, Kind: kind, Namespace: namespace, Name: name}
 	}
@@ -77,8 +78,8 @@ func (e entry) object() (api.Ref, *api.MemberState) {
 	return api.Ref{}, nil
 }
 
-// addTo adds an entry to a view, and reports whether it takes a place on a page.
-func (e entry) addTo(v *api.View) (listed bool) {
+// addTo adds an entry to a view, and reports whether the entry counts toward the page limit.
+func (e objectEntry) addTo(v *api.View) (listed bool) {
 	switch {
 	case e.Gateway != nil:
 		v.Gateways = append(v.Gateways, *e.Gateway)
@@ -97,9 +98,9 @@ func (e entry) addTo(v *api.View) (listed bool) {
 	return true
 }
 
-// merge adds the objects of parts to a view, as far as they fit on its page and match its selector.
-func merge(v *api.View, q api.Query, parts []part) {
-	var all []entry
+// mergeParts adds the objects of parts to a view, up to the page limit, and then applies the query's label selector.
+func mergeParts(v *api.View, q api.Query, parts []viewPart) {
+	var all []objectEntry
 	more := false
 	for _, p := range parts {
 		all, more = append(all, p.Entries...), more || p.More
@@ -110,7 +111,7 @@ func merge(v *api.View, q api.Query, parts []part) {
 		}
 	}
 	if len(parts) > 1 {
-		slices.SortStableFunc(all, func(a, b entry) int {
+		slices.SortStableFunc(all, func(a, b objectEntry) int {
 			if a.At != nil && b.At != nil && a.At.List != b.At.List {
 				return a.At.List - b.At.List
 			}
@@ -140,42 +141,44 @@ func merge(v *api.View, q api.Query, parts []part) {
 	})
 }
 
-// addObjects adds the objects that a query selects to a view that has its member clusters. writers is by cluster.
+// addObjects adds the objects that a query selects to a view whose Clusters field is already set. writers maps each
+// cluster to its writer.
 func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string) {
 	if q.Only == api.NoObjects {
-		merge(v, q, nil)
+		mergeParts(v, q, nil)
 		return
 	}
 	others := maps.Clone(writers)
 	maps.DeleteFunc(others, func(_, writer string) bool { return writer == v.Knowledge.Replica })
 	detached := detachedClusters(v)
-	own := statusView{Builder: b, detached: detached, has: func(cluster string) bool { return others[cluster] == "" }}
+	own := statusView{Builder: b, detached: detached,
+		hasCluster: func(cluster string) bool { return others[cluster] == "" }}
 	if b.Statuses.Leading() {
-		own.basis = fmt.Sprint("all but ", slices.Sorted(maps.Keys(others)))
+		own.cacheKey = fmt.Sprint("all but ", slices.Sorted(maps.Keys(others)))
 	}
-	var answers []relay.Answer[part]
+	var answers []relay.Answer[viewPart]
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		contain.Do(b.Log, "asking the writers for a view", func() {
 			answers = b.askWriters(q, slices.Sorted(maps.Keys(others)), detached)
 		})
 	})
-	parts := []part{own.list(q)}
+	parts := []viewPart{own.list(q)}
 	asking.Wait()
 	for _, answer := range answers {
 		if answer.Err != nil {
-			answer.Value = b.standIn(v, q, answer.Clusters, answer.Err)
+			answer.Value = b.fallbackPart(v, q, answer.Clusters, answer.Err)
 		} else if len(answer.Value.Behind) > 0 {
-			parts = append(parts, b.standIn(v, q, answer.Value.Behind, errBehind))
+			parts = append(parts, b.fallbackPart(v, q, answer.Value.Behind, errWriterBehind))
 		}
 		parts = append(parts, answer.Value)
 	}
-	merge(v, q, parts)
+	mergeParts(v, q, parts)
 }
 
-var errBehind = errors.New("its writer has not caught up with the leader")
+var errWriterBehind = errors.New("its writer has not caught up with the leader")
 
-func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.Answer[part] {
+func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.Answer[viewPart] {
 	clusters = slices.DeleteFunc(clusters, func(c string) bool { return cmp.Or(q.Cluster, c) != c })
 	if len(clusters) == 0 {
 		return nil
@@ -183,25 +186,25 @@ func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.A
 	ctx, cancel := context.WithTimeout(context.Background(), admin.PartTimeout)
 	defer cancel()
 	index := b.Pipeline.ServedIndex()
-	return relay.Gather(ctx, b.Membership.Session().Relay, partCall, clusters, func(own []string) partRequest {
+	return relay.Gather(ctx, b.Membership.Session().Relay, viewPartCall, clusters, func(own []string) partRequest {
 		return partRequest{q, own, detached, index}
 	})
 }
 
-// standIn returns the part of a writer that has not answered, as far as the leader knows it. The view says that its
-// clusters are not being read, so that no client takes that part for current.
-func (b *Builder) standIn(v *api.View, q api.Query, clusters []string, why error) part {
+// fallbackPart builds the part of a writer that has not answered from the leader's own knowledge. It marks the writer's
+// clusters as not being read, so that no client mistakes the part for current.
+func (b *Builder) fallbackPart(v *api.View, q api.Query, clusters []string, why error) viewPart {
 	for i, c := range v.Clusters {
 		if slices.Contains(clusters, c.Name) {
-			showAsLeaders(&v.Clusters[i], v.Leader, api.ClusterReplica{Synced: c.Synced, Disconnected: true,
+			setLeaderEntry(&v.Clusters[i], v.Leader, api.ClusterReplica{Synced: c.Synced, Disconnected: true,
 				Reason: why.Error(), Since: v.Knowledge.Time})
 		}
 	}
-	b.Statuses.NoteObserved() // The next view may be complete.
-	return statusView{Builder: b, detached: clusters, has: inList(clusters), counts: true}.list(q)
+	b.Statuses.CountChange() // The next view may be complete.
+	return statusView{Builder: b, detached: clusters, hasCluster: containsFunc(clusters), countRoutes: true}.list(q)
 }
 
-func inList(clusters []string) func(string) bool {
+func containsFunc(clusters []string) func(string) bool {
 	set := map[string]bool{}
 	for _, cluster := range clusters {
 		set[cluster] = true
@@ -210,9 +213,9 @@ func inList(clusters []string) func(string) bool {
 }
 
 // Handle registers the handler for the leader's requests.
-func (b *Builder) Handle(m call.Mux) { partCall.Handle(m, b.answerPart) }
+func (b *Builder) Handle(m call.Mux) { viewPartCall.Handle(m, b.handlePartRequest) }
 
-func (b *Builder) answerPart(ctx context.Context, q partRequest) (part, error) {
+func (b *Builder) handlePartRequest(ctx context.Context, q partRequest) (viewPart, error) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	var ready, behind []string
@@ -223,9 +226,9 @@ func (b *Builder) answerPart(ctx context.Context, q partRequest) (part, error) {
 			behind = append(behind, cluster)
 		}
 	}
-	has := inList(ready)
+	has := containsFunc(ready)
 	detached := slices.DeleteFunc(q.Detached, func(cluster string) bool { return !has(cluster) })
-	p := statusView{Builder: b, detached: detached, has: has, basis: fmt.Sprint(ready)}.list(q.Query)
+	p := statusView{Builder: b, detached: detached, hasCluster: has, cacheKey: fmt.Sprint(ready)}.list(q.Query)
 	p.Behind = behind
 	return p, nil
 }

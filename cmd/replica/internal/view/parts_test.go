@@ -15,11 +15,11 @@ import (
 )
 
 // pageOf returns the part of the writer of some clusters. Routes whose names end in 0 are live, and omitted.
-func pageOf(q api.Query, gateways, routes []record.Key, has func(string) bool) (p part) {
+func pageOf(q api.Query, gateways, routes []record.Key, has func(string) bool) (p viewPart) {
 	page := admin.NewPage(q)
 	for list, keys := range [][]record.Key{gateways, routes} {
 		for k := range page.Keys(func() []record.Key { return keys }) {
-			e := entry{Cluster: k.Cluster, At: new(page.Last())}
+			e := objectEntry{Cluster: k.Cluster, At: new(page.Last())}
 			switch {
 			case !has(k.Cluster):
 				continue
@@ -54,12 +54,12 @@ func TestPagesDoNotDependOnWhoWrites(t *testing.T) {
 		all := func(writers byte) string {
 			var whole api.View
 			for q := (api.Query{Limit: limit}); ; {
-				var parts []part
+				var parts []viewPart
 				for w := range writers {
 					parts = append(parts, pageOf(q, gateways, routes, func(c string) bool { return c[0]%writers == w }))
 				}
 				var v api.View
-				merge(&v, q, parts)
+				mergeParts(&v, q, parts)
 				if n := len(v.Gateways) + len(v.Routes); limit > 0 && (n > limit || n < limit && v.Continue != "") {
 					t.Fatalf("seed %d: a page has %d objects, not %d", seed, n, limit)
 				}

@@ -14,13 +14,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-func saysRolledBack(p gatewayv1.RouteParentStatus) bool {
+func reportsRollback(p gatewayv1.RouteParentStatus) bool {
 	c := meta.FindStatusCondition(p.Conditions, status.ConditionRouteProgrammed)
 	return c != nil && c.Reason == api.RolledBack
 }
 
-// withRollback makes the rollback of a route the first thing that each of its parents shows, together with the problem
-// of the version that is served.
+// withRollback puts a condition about the route's rollback first in each of its parents. The condition also mentions
+// any problem of the version that is served.
 func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 	if !s.RolledBack {
 		return route
@@ -43,8 +43,9 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 	return route
 }
 
-// proxiesOfRoute counts the proxies that run what is served of a route. It returns nil if that has just changed.
-func (b *Builder) proxiesOfRoute(route api.Route) *api.Count {
+// countRouteProxies counts the proxies that run the served version of a route. It returns nil if that version has just
+// changed.
+func (b *Builder) countRouteProxies(route api.Route) *api.Count {
 	k := record.Key{Cluster: route.Cluster, Namespace: route.Namespace, Kind: record.KindRoute,
 		Name: record.Join(route.Kind, route.Name)}
 	s, ok := b.Pipeline.Route(k)

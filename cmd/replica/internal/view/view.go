@@ -1,4 +1,4 @@
-// Package view builds the api.View that the lists, `fleetgate status` and `fleetgate wait` read.
+// Package view builds the api.View that the list commands, `fleetgate status` and `fleetgate wait` read.
 package view
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// A Builder composes the views of one replica. It only reads the other parts.
+// A Builder composes the views of one replica. It only reads from the replica's other components.
 type Builder struct {
 	Pod             string
 	ControllerNames []string
@@ -30,23 +30,24 @@ type Builder struct {
 	Membership *session.Membership
 	Statuses   *statuses.Keeper
 	Survey     *survey.Survey
-	// Rollouts returns the unfinished rollouts of Envoys that this replica leads, by cluster.
+	// Rollouts returns the unfinished Envoy rollouts that this replica manages, by cluster.
 	Rollouts func() map[string]*api.Rollout
-	// Describe adds what depends on the role of this replica.
-	Describe func(*api.View)
-	Log      *slog.Logger
+	// AddRoleInfo sets the fields of a view that depend on the role of this replica.
+	AddRoleInfo func(*api.View)
+	Log         *slog.Logger
 
-	fileSpecs fileSpecs
+	specHashes specHashCache
 }
 
-// Compose returns the objects that a query selects, and what this replica knows of the group. On the leader that is
-// everything. The revision is an ETag of the content, except for its times. If it equals known, the view is nil.
+// Compose returns a view with the objects that a query selects, and with this replica's knowledge of the group. On the
+// leader that knowledge is complete. The revision is an ETag of the content, excluding timestamps. If the revision
+// equals known, the view is nil.
 func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision string) {
 	beats, now := b.Membership.Heartbeats(), time.Now()
 	v := b.viewGroup(beats, now)
 	reported, writers := session.Reports(beats, now), b.Membership.Writers()
-	b.Survey.AddFailures(&v, q) // They are part of the revision, since a certificate expires without any change.
-	// The revision is determined before the objects are read, so that a change in the meantime leads to a new one.
+	b.Survey.AddFailures(&v, q) // The revision covers failures, since a certificate can expire without any change.
+	// Compute the revision before reading the objects, so that a concurrent change results in a new revision.
 	revision = b.revision(v, reported, writers)
 	if known != "" && revision == known && !q.Fresh {
 		return nil, revision
@@ -55,14 +56,14 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 	b.addRegistrations(v.Clusters)
 	v.Clusters = b.Registry.AddRefused(v.Clusters)
 	if !q.OmitLive {
-		b.viewNamespaces(v.Clusters)
+		b.addNamespaces(v.Clusters)
 	}
 	rollouts := b.Rollouts()
 	for i := range v.Clusters {
 		v.Clusters[i].Rollout = rollouts[v.Clusters[i].Name]
 		v.Clusters[i].Incomplete = !b.Pipeline.IsComplete(v.Clusters[i].Name)
 	}
-	v.Knowledge = b.knowledge(v.Replicas, reported, now)
+	v.Knowledge = b.viewKnowledge(v.Replicas, reported, now)
 	addWriters(&v, writers, reported)
 	b.addObjects(&v, q, writers)
 	b.Survey.Annotate(&v, q)
@@ -80,7 +81,7 @@ func (b *Builder) revision(v api.View, reported map[string]shard.Report, writers
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}
 	}
-	content, err := json.Marshal([]any{v, reported, writers, b.Pipeline.ServedIndex(), b.Statuses.Observed(),
+	content, err := json.Marshal([]any{v, reported, writers, b.Pipeline.ServedIndex(), b.Statuses.ChangeCount(),
 		b.Rollouts()})
 	if err != nil {
 		b.Log.Warn("cannot tell whether a view has changed", "err", err)

@@ -9,8 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// addWriters names the writer of each cluster. Clients tell from the leader's entry whether a cluster is being read,
-// and the released ones know no other way. So where that entry would mislead them, it gets the writer's state.
+// addWriters sets the writer of each cluster in a view. Clients use the leader's entry to tell whether a cluster is
+// being read, and released clients look nowhere else. Where the leader's entry would mislead them, addWriters replaces
+// it with the writer's state.
 func addWriters(v *api.View, writers map[string]string, live map[string]shard.Report) {
 	reads := func(r api.ClusterReplica) bool { return r.Synced && !r.Disconnected }
 	for i := range v.Clusters {
@@ -20,26 +21,27 @@ func addWriters(v *api.View, writers map[string]string, live map[string]shard.Re
 			continue
 		}
 		readers := c.Readers()
-		writer := slices.IndexFunc(readers, func(r api.ClusterReplica) bool { // Without a writer, any reader tells.
+		// If the cluster has no writer, use the state of any reader.
+		writer := slices.IndexFunc(readers, func(r api.ClusterReplica) bool {
 			return c.Writer == "" || r.Replica == c.Writer
 		})
 		leader := slices.IndexFunc(readers, func(r api.ClusterReplica) bool { return r.Replica == v.Leader })
 		switch {
 		case writer < 0 && c.Writer != "" && live[c.Writer].Clusters != nil:
-			showAsLeaders(c, v.Leader, api.ClusterReplica{Synced: c.Synced, Disconnected: true, Since: v.Knowledge.Time,
+			setLeaderEntry(c, v.Leader, api.ClusterReplica{Synced: c.Synced, Disconnected: true, Since: v.Knowledge.Time,
 				Reason: "replica " + c.Writer + " has stopped reading it, or has yet to begin"})
 		case writer < 0:
 		case !reads(readers[writer]):
-			showAsLeaders(c, v.Leader, readers[writer])
+			setLeaderEntry(c, v.Leader, readers[writer])
 		case leader >= 0 && !reads(readers[leader]):
-			addLeadersProblem(v, c.Name, readers[leader])
-			showAsLeaders(c, v.Leader, api.ClusterReplica{Idle: true, Synced: true, Since: readers[leader].Since})
+			addLeaderProblem(v, c.Name, readers[leader])
+			setLeaderEntry(c, v.Leader, api.ClusterReplica{Idle: true, Synced: true, Since: readers[leader].Since})
 		}
 	}
 }
 
-// showAsLeaders replaces the leader's entry in a cluster.
-func showAsLeaders(c *api.MemberCluster, leader string, state api.ClusterReplica) {
+// setLeaderEntry replaces the leader's entry in c.Replicas with state.
+func setLeaderEntry(c *api.MemberCluster, leader string, state api.ClusterReplica) {
 	state.Replica = leader
 	if i := slices.IndexFunc(c.Replicas, func(r api.ClusterReplica) bool { return r.Replica == leader }); i >= 0 {
 		c.Replicas[i] = state
@@ -47,9 +49,10 @@ func showAsLeaders(c *api.MemberCluster, leader string, state api.ClusterReplica
 	}
 }
 
-// addLeadersProblem says why the leader does not read a cluster, in place of the leader's entry in that cluster.
-func addLeadersProblem(v *api.View, cluster string, leader api.ClusterReplica) {
-	if leader.Reason == "" { // It is still listing.
+// addLeaderProblem adds a problem that says why the leader does not read a cluster. It preserves the reason from the
+// leader's entry, which the caller overwrites.
+func addLeaderProblem(v *api.View, cluster string, leader api.ClusterReplica) {
+	if leader.Reason == "" { // The leader is still listing the cluster.
 		return
 	}
 	v.Problems = slices.DeleteFunc(v.Problems, func(p api.Problem) bool {

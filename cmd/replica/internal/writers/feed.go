@@ -16,48 +16,48 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// alignInterval is how often a writer learns the indexes of its fleets while no proxy reports.
-const alignInterval = time.Second
+// indexSyncInterval is how often a writer receives the indexes of its fleets while no proxy reports.
+const indexSyncInterval = time.Second
 
-// feed is what the leader has told one replica, and has yet to tell it.
+// feed tracks the updates that the leader has sent to one replica, and the updates that are pending.
 type feed struct {
 	wake group.Signal
 
-	// term.taking guards these fields.
-	last    Position
-	named   map[string]shard.Writer
-	proxies *converge.Subscription // proxies is nil for the leader itself.
+	// leaderTerm.updateMu guards these fields.
+	lastSent Position
+	assigned map[string]shard.Writer
+	proxies  *converge.Subscription // proxies is nil for the leader itself.
 
-	// term.mu guards these fields.
-	review   map[record.Key]bool
-	verdicts []dns.Verdict
+	// leaderTerm.mu guards these fields.
+	changedStatuses map[record.Key]bool
+	verdicts        []dns.Verdict
 }
 
-func (t *term) feedOf(session string) *feed {
+func (t *leaderTerm) feedOf(session string) *feed {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	replica := shard.ReplicaOf(session)
 	if t.feeds[replica] == nil {
-		t.feeds[replica] = &feed{last: Position{Term: t.number}}
+		t.feeds[replica] = &feed{lastSent: Position{Term: t.number}}
 	}
 	return t.feeds[replica]
 }
 
-// nextUpdate waits for the next update of a writer. It returns nil if there is none within feedWait.
-func (t *term) nextUpdate(ctx context.Context, q feedRequest) (*Update, error) {
+// nextUpdate waits for the next update for a writer. It returns nil if there is none within feedPollTimeout.
+func (t *leaderTerm) nextUpdate(ctx context.Context, q feedRequest) (*Update, error) {
 	if q.Session != t.Session && !t.AwaitReports(ctx) {
 		return nil, group.ErrNoLeader
 	}
-	f, deadline := t.feedOf(q.Session), time.After(feedWait)
+	f, deadline := t.feedOf(q.Session), time.After(feedPollTimeout)
 	for align := false; ; {
 		wake := f.wake.Wait()
-		u, named, renamed := t.take(f, q, align)
+		u, named, renamed := t.takeUpdate(f, q, align)
 		if u != nil {
 			return u, nil
 		}
 		var tick <-chan time.Time
 		if len(named) > 0 && q.Session != t.Session {
-			tick = loop.After(alignInterval)
+			tick = loop.After(indexSyncInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -72,20 +72,22 @@ func (t *term) nextUpdate(ctx context.Context, q feedRequest) (*Update, error) {
 	}
 }
 
-// take returns the next update of a feed, or nil if it would be empty, and the results of namedFor.
-func (t *term) take(f *feed, q feedRequest, align bool) (*Update, map[string]shard.Writer, <-chan struct{}) {
-	t.taking.Lock()
-	defer t.taking.Unlock()
-	named, renamed := t.namedFor(q.Session)
-	u := &Update{Full: q.Has != f.last || !maps.Equal(named, f.named)}
+// takeUpdate returns the next update of a feed, or nil if there is nothing to send. It also returns the results of
+// assignmentsFor.
+func (t *leaderTerm) takeUpdate(f *feed, q feedRequest,
+	align bool) (*Update, map[string]shard.Writer, <-chan struct{}) {
+	t.updateMu.Lock()
+	defer t.updateMu.Unlock()
+	named, renamed := t.assignmentsFor(q.Session)
+	u := &Update{Full: q.Has != f.lastSent || !maps.Equal(named, f.assigned)}
 	t.mu.Lock()
-	u.Review, u.Verdicts = slices.Collect(maps.Keys(f.review)), f.verdicts
-	f.review, f.verdicts = nil, nil
+	u.Review, u.Verdicts = slices.Collect(maps.Keys(f.changedStatuses)), f.verdicts
+	f.changedStatuses, f.verdicts = nil, nil
 	t.mu.Unlock()
 	if u.Full {
-		u.Named, f.named = named, named
+		u.Named, f.assigned = named, named
 	}
-	if u.Full && q.Session != t.Session && t.life.Err() == nil {
+	if u.Full && q.Session != t.Session && t.ctx.Err() == nil {
 		clusters := slices.Collect(maps.Keys(named))
 		f.proxies.Close()
 		f.proxies = t.Subscribe(clusters, f.wake.Fire)
@@ -95,32 +97,32 @@ func (t *term) take(f *feed, q feedRequest, align bool) (*Update, map[string]sha
 	if !u.Full && u.Proxies == nil && len(u.Review)+len(u.Verdicts) == 0 {
 		return nil, named, renamed
 	}
-	f.last.Seq++
-	u.Position, u.Index = f.last, t.Applied() // The index is read after the records, so that it covers them.
+	f.lastSent.Seq++
+	u.Position, u.Index = f.lastSent, t.Applied() // The index is read after the records, so that it covers them.
 	return u, named, renamed
 }
 
-func (t *term) closeFeeds() {
+func (t *leaderTerm) closeFeeds() {
 	t.mu.Lock()
 	all := slices.Collect(maps.Values(t.feeds))
 	t.mu.Unlock()
-	t.taking.Lock()
-	defer t.taking.Unlock()
+	t.updateMu.Lock()
+	defer t.updateMu.Unlock()
 	for _, f := range all {
 		f.proxies.Close()
 	}
 }
 
-// Forward tells other replicas that the statuses of objects have changed for a reason that only the leader knows, if
-// they write them. It does not block, and keeps neither argument.
+// Forward passes status changes that only the leader can detect, and DNS verdicts, to the writers of the affected
+// clusters. It does not block, and does not retain either slice.
 func (l *Leader) Forward(objects []record.Key, verdicts []dns.Verdict) {
-	t := l.current()
+	t := l.currentTerm()
 	if t == nil {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	named, _ := t.Named()
+	named, _ := t.Assignments()
 	add := func(cluster string, to func(*feed)) { // A writer without a feed is about to get a full update.
 		session := named[cluster].Session
 		if f := t.feeds[shard.ReplicaOf(session)]; f != nil && session != t.Session {
@@ -133,10 +135,10 @@ func (l *Leader) Forward(objects []record.Key, verdicts []dns.Verdict) {
 	}
 	for _, k := range objects {
 		add(k.Cluster, func(f *feed) {
-			if f.review == nil {
-				f.review = map[record.Key]bool{}
+			if f.changedStatuses == nil {
+				f.changedStatuses = map[record.Key]bool{}
 			}
-			f.review[k] = true
+			f.changedStatuses[k] = true
 		})
 	}
 }

@@ -37,8 +37,8 @@ func (s scripted) CallLeader(ctx context.Context, _ string, _ []byte) ([]byte, e
 func TestAWriterLearnsOfAnACKOnlyOnceItHasAssembledItsIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, assembled, learned := scripted{updates: make(chan Update)}, make(chan uint64), atomic.Uint64{}
-		go NewLocal(LocalParts{Group: g, Learn: func(u *Update) { learned.Store(u.Index) },
-			Await: func(_ context.Context, _ string, index uint64) error {
+		go NewLocal(LocalConfig{Group: g, OnUpdate: func(u *Update) { learned.Store(u.Index) },
+			AwaitIndex: func(_ context.Context, _ string, index uint64) error {
 				for <-assembled < index {
 				}
 				return nil
@@ -51,7 +51,7 @@ func TestAWriterLearnsOfAnACKOnlyOnceItHasAssembledItsIndex(t *testing.T) {
 		}
 		g.updates <- Update{Index: 5}
 		expect("without ACKs", 5)
-		g.updates <- Update{Index: 7, Proxies: &converge.Excerpt{Proxies: make([]converge.ProxyRecord, 1)}}
+		g.updates <- Update{Index: 7, Proxies: &converge.MirrorUpdate{Proxies: make([]converge.ProxyRecord, 1)}}
 		expect("while it lags", 5)
 		assembled <- 7
 		expect("once it has caught up", 7)
@@ -63,15 +63,15 @@ func TestAFormerWriterDoesNotSubscribeOverTheNewOne(t *testing.T) {
 	var asked atomic.Int32
 	var order []string
 	var second sync.WaitGroup
-	lead := &term{life: t.Context(), number: 1, feeds: map[string]*feed{}}
-	lead.LeaderParts = LeaderParts{Applied: func() uint64 { return 7 },
+	lead := &leaderTerm{ctx: t.Context(), number: 1, feeds: map[string]*feed{}}
+	lead.LeaderConfig = LeaderConfig{Applied: func() uint64 { return 7 },
 		AwaitReports: func(context.Context) bool { return true },
 		Verdicts:     func([]string) []dns.Verdict { return nil },
 		Subscribe: func(clusters []string, _ func()) *converge.Subscription {
 			order = append(order, []string{"old", "new"}[len(clusters)-1])
 			return nil
 		},
-		Named: func() (map[string]shard.Writer, <-chan struct{}) {
+		Assignments: func() (map[string]shard.Writer, <-chan struct{}) {
 			if asked.Add(1) > 1 {
 				return map[string]shard.Writer{"a": {Session: "new@1"}, "b": {Session: "new@1"}}, nil
 			}
@@ -88,7 +88,7 @@ func TestAFormerWriterDoesNotSubscribeOverTheNewOne(t *testing.T) {
 	}
 	f := lead.feedOf("new@1")
 	f.verdicts = make([]dns.Verdict, 1)
-	if u, _, _ := lead.take(f, feedRequest{"new@1", f.last}, false); u.Full || u.Index != 7 {
+	if u, _, _ := lead.takeUpdate(f, feedRequest{"new@1", f.lastSent}, false); u.Full || u.Index != 7 {
 		t.Errorf("the next update is %+v", u)
 	}
 }
@@ -101,7 +101,7 @@ func TestALateConfirmationDoesNotCount(t *testing.T) {
 			delays = delays[1:]
 			return map[string]shard.Writer{"c": w}, nil
 		})
-		if err := l.await(t.Context(), "c", w); err != nil || len(delays) > 0 {
+		if err := l.awaitConfirmation(t.Context(), "c", w); err != nil || len(delays) > 0 {
 			t.Errorf("it writes without the answers after %v: %v", delays, err)
 		}
 	})

@@ -12,27 +12,27 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// lease keeps a former writer from writing to member clusters; see kubeclient.WithFence. One confirmation serves all
-// clusters of a replica.
+// lease keeps a former writer from writing to member clusters; see kubeclient.WithFence. One confirmation from the
+// leader covers all clusters of a replica.
 type lease struct {
-	confirm func(context.Context) (map[string]shard.Writer, error)
-	asking  chan struct{} // asking guards last, and is full while a confirmation is awaited.
-	last    confirmation
+	confirm   func(context.Context) (map[string]shard.Writer, error)
+	semaphore chan struct{} // guards last; held while a confirmation is requested
+	last      confirmation
 }
 
 func newLease(confirm func(context.Context) (map[string]shard.Writer, error)) *lease {
-	return &lease{confirm: confirm, asking: make(chan struct{}, 1)}
+	return &lease{confirm: confirm, semaphore: make(chan struct{}, 1)}
 }
 
 type confirmation struct {
-	asked   time.Time
-	writers map[string]shard.Writer
+	requestedAt time.Time
+	writers     map[string]shard.Writer
 }
 
-// await returns nil once the leader has confirmed a writer. Otherwise it waits until ctx ends, as it does when this
-// replica learns that it was replaced.
-func (l *lease) await(ctx context.Context, cluster string, w shard.Writer) error {
-	for l.askedAfter(ctx, time.Now().Add(-leaseTime))[cluster] != w {
+// awaitConfirmation returns nil once the leader has confirmed w as the writer of a cluster. Otherwise it blocks until
+// ctx is done, which happens when this replica learns that it was replaced.
+func (l *lease) awaitConfirmation(ctx context.Context, cluster string, w shard.Writer) error {
+	for l.confirmedWriters(ctx, time.Now().Add(-leaseTime))[cluster] != w {
 		if !loop.Pause(ctx, leaseTime/2) {
 			return ctx.Err()
 		}
@@ -40,16 +40,17 @@ func (l *lease) await(ctx context.Context, cluster string, w shard.Writer) error
 	return nil
 }
 
-// askedAfter returns the writers of a confirmation that was asked for after a time, or nil if it gets none.
-// One that is older than shard.Silence does not count, because the leader may have replaced a silent writer by then.
-func (l *lease) askedAfter(ctx context.Context, since time.Time) map[string]shard.Writer {
+// confirmedWriters returns the writers from a confirmation that was requested after since, or nil if it cannot get one.
+// A confirmation that is older than shard.Silence is invalid, because the leader may have replaced a silent writer by
+// then.
+func (l *lease) confirmedWriters(ctx context.Context, since time.Time) map[string]shard.Writer {
 	select {
-	case l.asking <- struct{}{}:
-		defer func() { <-l.asking }()
+	case l.semaphore <- struct{}{}:
+		defer func() { <-l.semaphore }()
 	case <-ctx.Done():
 		return nil
 	}
-	if !l.last.asked.After(since) {
+	if !l.last.requestedAt.After(since) {
 		ctx, cancel := context.WithTimeout(ctx, shard.Silence)
 		defer cancel()
 		asked := time.Now()
@@ -59,23 +60,23 @@ func (l *lease) askedAfter(ctx context.Context, since time.Time) map[string]shar
 		}
 		l.last = confirmation{asked, writers}
 	}
-	if time.Since(l.last.asked) > shard.Silence {
+	if time.Since(l.last.requestedAt) > shard.Silence {
 		return nil
 	}
 	return l.last.writers
 }
 
-// FenceLeader returns a context for the leader's own writes, such as those of DNSEndpoints. Each write to a member
-// cluster that uses it waits until a majority has confirmed that this replica still leads in a term.
+// FenceLeader returns a context for the leader's own writes, such as writes of DNSEndpoints. With this context, each
+// write to a member cluster waits until a majority has confirmed that this replica still leads in the given term.
 func FenceLeader(ctx context.Context, g Group, term uint64) context.Context {
 	leader := shard.Writer{Leads: true}
 	l := newLease(func(ctx context.Context) (map[string]shard.Writer, error) {
 		return map[string]shard.Writer{"": leader}, confirmTerm(ctx, g, term)
 	})
-	return kubeclient.WithFence(ctx, func(ctx context.Context) error { return l.await(ctx, "", leader) })
+	return kubeclient.WithFence(ctx, func(ctx context.Context) error { return l.awaitConfirmation(ctx, "", leader) })
 }
 
-// confirmTerm returns nil if a majority still follows this replica in a term.
+// confirmTerm returns nil if a majority still follows this replica in the given term.
 func confirmTerm(ctx context.Context, g Group, term uint64) error {
 	if _, err := g.AskCommitIndex(ctx); err != nil {
 		return err

@@ -18,50 +18,53 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// LocalParts lists what a Local needs of its replica.
-type LocalParts struct {
+// LocalConfig holds the dependencies of a Local.
+type LocalConfig struct {
 	Session string
 	Group   Group
-	// Await waits until this replica has assembled a cluster up to an index. "" stands for all that are loaded.
-	Await func(ctx context.Context, cluster string, index uint64) error
-	// Learn is called with each update, before the tasks of new clusters begin.
-	Learn func(*Update)
-	Log   *slog.Logger
+	// AwaitIndex waits until this replica has assembled a cluster up to an index. An empty cluster name means all
+	// loaded clusters.
+	AwaitIndex func(ctx context.Context, cluster string, index uint64) error
+	// OnUpdate is called with each update, before the tasks of new clusters begin.
+	OnUpdate func(*Update)
+	Log      *slog.Logger
 }
 
 // A Local runs the tasks of the member clusters to which this replica writes.
 type Local struct {
-	LocalParts
+	LocalConfig
 	lease *lease
 
-	mu      sync.Mutex
-	held    map[string]*appointment // held is replaced, and never changed.
-	changed group.Signal
+	mu       sync.Mutex
+	assigned map[string]*assignment // replaced as a whole, never modified
+	changed  group.Signal
 }
 
-// appointment is the time for which this replica is one shard.Writer of a cluster.
-type appointment struct {
+// An assignment is one period in which this replica is the writer of a cluster.
+type assignment struct {
 	cluster string
 	writer  shard.Writer
-	index   uint64 // index must be assembled first, or the tasks would write older states than the last writer.
-	life    context.Context
-	end     context.CancelFunc
+	// index must be assembled before the tasks start, or they would write older state than the previous writer.
+	index  uint64
+	ctx    context.Context
+	cancel context.CancelFunc
 }
 
 // NewLocal returns a Local that writes to no cluster yet.
-func NewLocal(p LocalParts) *Local {
-	return &Local{LocalParts: p, lease: newLease(func(ctx context.Context) (map[string]shard.Writer, error) {
+func NewLocal(p LocalConfig) *Local {
+	return &Local{LocalConfig: p, lease: newLease(func(ctx context.Context) (map[string]shard.Writer, error) {
 		return confirmCall.AskLeader(ctx, p.Group, p.Session)
 	})}
 }
 
-// Follow takes the updates of the leader until ctx is done. Without a leader, this replica keeps the clusters that it
-// has as the owner of a shard, so that an election does not restart their tasks. Their writes wait.
+// Follow applies the leader's updates until ctx is done. While there is no leader, this replica keeps the clusters that
+// it writes as the owner of a shard, so that an election does not restart their tasks. The writes of these tasks block
+// until there is a leader again.
 func (l *Local) Follow(ctx context.Context) {
-	defer l.hold(nil, 0)
+	defer l.setAssignments(nil, 0)
 	for has := (Position{}); ctx.Err() == nil; {
 		elected := l.Group.LeaderChanges()
-		limited, cancel := context.WithTimeout(ctx, feedWait+2*shard.Silence)
+		limited, cancel := context.WithTimeout(ctx, feedPollTimeout+2*shard.Silence)
 		u, err := feedCall.AskLeader(limited, l.Group, feedRequest{l.Session, has})
 		cancel()
 		if err == nil && u != nil {
@@ -69,33 +72,33 @@ func (l *Local) Follow(ctx context.Context) {
 		}
 		if err != nil {
 			has = Position{}
-			l.endLeading()
+			l.dropLeaderAssignments()
 			awaitRetry(ctx, elected, err)
 		} else if u != nil {
 			has = u.Position
-			l.Learn(u)
+			l.OnUpdate(u)
 			if u.Full {
-				l.hold(u.Named, u.Index)
+				l.setAssignments(u.Named, u.Index)
 			}
 		}
 	}
 }
 
-// awaitAcknowledged waits until this replica has assembled what the proxies of an update have acknowledged. It would
-// otherwise take the ACK of a pin for that of the version which they have rejected.
+// awaitAcknowledged waits until this replica has assembled everything that the proxies in an update have ACKed.
+// Otherwise it would mistake the ACK of a pinned earlier version for an ACK of the version that the proxies rejected.
 func (l *Local) awaitAcknowledged(ctx context.Context, u *Update) error {
 	if u.Proxies == nil || len(u.Proxies.Proxies) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, feedWait)
+	ctx, cancel := context.WithTimeout(ctx, feedPollTimeout)
 	defer cancel()
-	return l.Await(ctx, "", u.Index)
+	return l.AwaitIndex(ctx, "", u.Index)
 }
 
 func awaitRetry(ctx context.Context, elected <-chan struct{}, err error) {
 	pause := 2 * leaseTime
 	if group.IsUnknownCall(err) { // A leader of an earlier release writes everything itself.
-		pause = feedWait
+		pause = feedPollTimeout
 	}
 	select {
 	case <-ctx.Done():
@@ -104,9 +107,9 @@ func awaitRetry(ctx context.Context, elected <-chan struct{}, err error) {
 	}
 }
 
-// endLeading gives up the clusters that this replica has as the leader.
-func (l *Local) endLeading() {
-	held, _ := l.appointments()
+// dropLeaderAssignments gives up the clusters that this replica writes only because it is the leader.
+func (l *Local) dropLeaderAssignments() {
+	held, _ := l.assignments()
 	stay := map[string]shard.Writer{}
 	for cluster, a := range held {
 		if !a.writer.Leads {
@@ -114,55 +117,55 @@ func (l *Local) endLeading() {
 		}
 	}
 	if len(stay) < len(held) {
-		l.hold(stay, 0)
+		l.setAssignments(stay, 0)
 	}
 }
 
-// hold replaces the clusters of this replica.
-func (l *Local) hold(named map[string]shard.Writer, index uint64) {
+// setAssignments replaces the set of clusters that this replica writes, and cancels the assignments that have ended.
+func (l *Local) setAssignments(named map[string]shard.Writer, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	next := maps.Clone(l.held)
-	for cluster, a := range l.held {
+	next := maps.Clone(l.assigned)
+	for cluster, a := range l.assigned {
 		if named[cluster] != a.writer {
-			a.end()
+			a.cancel()
 			delete(next, cluster)
 		}
 	}
 	if next == nil {
-		next = map[string]*appointment{}
+		next = map[string]*assignment{}
 	}
 	for cluster, w := range named {
 		if next[cluster] == nil {
 			life, end := context.WithCancel(context.Background())
-			next[cluster] = &appointment{cluster, w, index, life, end}
+			next[cluster] = &assignment{cluster, w, index, life, end}
 		}
 	}
-	l.held = next
+	l.assigned = next
 	l.changed.Fire()
 }
 
-func (l *Local) appointments() (map[string]*appointment, <-chan struct{}) {
+func (l *Local) assignments() (map[string]*assignment, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.held, l.changed.Wait()
+	return l.assigned, l.changed.Wait()
 }
 
-// Writes reports whether this replica was last told that it writes to a cluster.
+// Writes reports whether this replica is the writer of a cluster, according to the leader's last update.
 func (l *Local) Writes(cluster string) bool {
-	held, _ := l.appointments()
+	held, _ := l.assignments()
 	return held[cluster] != nil
 }
 
-// While runs a task each time that this replica becomes the writer of a cluster, until ctx is done. The context of the
-// task ends when the replica is replaced. Each write to a member cluster that uses it waits for the leader's
-// confirmation.
+// While runs task each time this replica becomes the writer of a cluster, until ctx is done. The task's context is
+// canceled when another replica becomes the writer. With that context, each write to a member cluster waits for the
+// leader's confirmation.
 func (l *Local) While(ctx context.Context, cluster string, task func(context.Context)) {
-	for last := (*appointment)(nil); ctx.Err() == nil; {
-		held, changed := l.appointments()
+	for last := (*assignment)(nil); ctx.Err() == nil; {
+		held, changed := l.assignments()
 		if a := held[cluster]; a != nil && a != last {
 			last = a
-			l.run(ctx, a, task)
+			l.runTask(ctx, a, task)
 		}
 		select {
 		case <-ctx.Done():
@@ -171,32 +174,32 @@ func (l *Local) While(ctx context.Context, cluster string, task func(context.Con
 	}
 }
 
-// Each is While for all clusters. It returns after all tasks have.
-func (l *Local) Each(ctx context.Context, task func(ctx context.Context, cluster string)) {
+// RunPerCluster is like While, but runs task for every assigned cluster. It returns after all tasks have returned.
+func (l *Local) RunPerCluster(ctx context.Context, task func(ctx context.Context, cluster string)) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	type job struct {
-		of   *appointment
-		done context.Context
+		assignment *assignment
+		done       context.Context
 	}
 	for last := map[string]job{}; ctx.Err() == nil; {
-		held, changed := l.appointments()
+		held, changed := l.assignments()
 		maps.DeleteFunc(last, func(cluster string, j job) bool { return held[cluster] == nil && j.done.Err() != nil })
 		for cluster, a := range held {
 			before := last[cluster]
-			if before.of == a {
+			if before.assignment == a {
 				continue
 			}
 			done, finish := context.WithCancel(context.Background())
 			last[cluster] = job{a, done}
 			running.Go(func() {
 				defer finish()
-				if before.of != nil {
+				if before.assignment != nil {
 					<-before.done.Done()
 				}
 				contain.Keep(ctx, l.Log, "writing to member cluster "+cluster, func(ctx context.Context) {
-					if a.life.Err() == nil {
-						l.run(ctx, a, func(ctx context.Context) { task(ctx, cluster) })
+					if a.ctx.Err() == nil {
+						l.runTask(ctx, a, func(ctx context.Context) { task(ctx, cluster) })
 					}
 				})
 			})
@@ -208,27 +211,29 @@ func (l *Local) Each(ctx context.Context, task func(ctx context.Context, cluster
 	}
 }
 
-type appointmentKey struct{}
+type assignmentKey struct{}
 
-func (l *Local) run(ctx context.Context, a *appointment, task func(context.Context)) {
-	ctx, cancel := context.WithCancel(context.WithValue(ctx, appointmentKey{}, a))
+func (l *Local) runTask(ctx context.Context, a *assignment, task func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.WithValue(ctx, assignmentKey{}, a))
 	defer cancel()
-	defer context.AfterFunc(a.life, cancel)()
-	if l.Await(ctx, a.cluster, a.index) == nil {
-		task(kubeclient.WithFence(ctx, func(ctx context.Context) error { return l.lease.await(ctx, a.cluster, a.writer) }))
+	defer context.AfterFunc(a.ctx, cancel)()
+	if l.AwaitIndex(ctx, a.cluster, a.index) == nil {
+		task(kubeclient.WithFence(ctx, func(ctx context.Context) error {
+			return l.lease.awaitConfirmation(ctx, a.cluster, a.writer)
+		}))
 	}
 }
 
-// CommitFleet commits the state of a fleet, and waits until this replica has it. ctx must be that of a task: the leader
-// refuses a writer that it has replaced. It retries until ctx is done.
+// CommitFleet commits the state of a fleet, and waits until this replica has applied it. It retries until ctx is done.
+// ctx must come from While or RunPerCluster, so that the leader can refuse a writer that it has replaced.
 func (l *Local) CommitFleet(ctx context.Context, f store.Fleet) error {
-	a, ok := ctx.Value(appointmentKey{}).(*appointment)
+	a, ok := ctx.Value(assignmentKey{}).(*assignment)
 	if !ok {
-		return errDeposed
+		return errWriterReplaced
 	}
 	for {
-		limited, cancel := context.WithTimeout(ctx, feedWait)
-		index, err := fleetCall.AskLeader(limited, l.Group, fleetRequest{a.cluster, a.writer, f})
+		limited, cancel := context.WithTimeout(ctx, feedPollTimeout)
+		index, err := commitFleetCall.AskLeader(limited, l.Group, fleetRequest{a.cluster, a.writer, f})
 		cancel()
 		if err == nil {
 			return l.Group.WaitApplied(ctx, index)
@@ -239,29 +244,29 @@ func (l *Local) CommitFleet(ctx context.Context, f store.Fleet) error {
 	}
 }
 
-// newsPause lets one call report a burst of changes.
-const newsPause = 20 * time.Millisecond
+// reportPause lets one call report a burst of changes.
+const reportPause = 20 * time.Millisecond
 
-// SendNews tells the leader when a view of this replica's clusters may have changed, until ctx is done. observed counts
-// those changes, and news fires after each.
-func (l *Local) SendNews(ctx context.Context, observed func() uint64, news *group.Signal) {
+// ReportViewChanges tells the leader whenever a view of this replica's clusters may have changed, until ctx is done.
+// changeCount returns the number of changes so far, and viewChanged fires after each change.
+func (l *Local) ReportViewChanges(ctx context.Context, changeCount func() uint64, viewChanged *group.Signal) {
 	for sent := uint64(0); ctx.Err() == nil; {
 		var next <-chan struct{}
-		held, changed := l.appointments()
+		held, changed := l.assignments()
 		elected := l.Group.LeaderChanges()
 		if len(held) > 0 && !l.Group.IsLeader() {
-			next = news.Wait()
+			next = viewChanged.Wait()
 		}
-		if now := observed(); next != nil && now != sent {
+		if now := changeCount(); next != nil && now != sent {
 			limited, cancel := context.WithTimeout(ctx, shard.Silence)
-			_, err := newsCall.AskLeader(limited, l.Group, call.Empty{})
+			_, err := viewChangedCall.AskLeader(limited, l.Group, call.Empty{})
 			cancel()
 			if err != nil {
 				awaitRetry(ctx, elected, err)
 				continue
 			}
 			sent = now
-			loop.Pause(ctx, newsPause)
+			loop.Pause(ctx, reportPause)
 		}
 		select {
 		case <-ctx.Done():

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package writers lets the leader direct the writes to member clusters without reading them. Package shard names a
-// writer for each cluster. A Leader tells the writers so, feeds them what only it knows, and confirms their writes. On
-// every replica, the leader too, a Local runs the tasks of the clusters for which that replica is named.
+// Package writers lets the leader coordinate the writes to member clusters without reading the clusters itself. Package
+// shard assigns a writer to each cluster. A Leader sends each writer its assignments and the data that only the leader
+// has, and confirms its writes. On every replica, including the leader, a Local runs the tasks of the clusters that are
+// assigned to that replica.
 package writers
 
 import (
@@ -17,7 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Group is what this package needs of a *group.Group.
+// Group is the subset of *group.Group that this package uses.
 type Group interface {
 	call.Caller
 	IsLeader() bool
@@ -28,46 +29,49 @@ type Group interface {
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
-// The calls of writers to the leader.
+// The calls that writers send to the leader.
 const (
-	// feedCall returns once there is an update, or after feedWait.
+	// feedCall returns once there is an update, or after feedPollTimeout.
 	feedCall call.Call[feedRequest, *Update] = "writer-feed"
 	// confirmCall returns the clusters to which a session may write now.
 	confirmCall call.Call[string, map[string]shard.Writer] = "writer-confirm"
-	// fleetCall commits the state of a fleet, and returns its index.
-	fleetCall call.Call[fleetRequest, uint64] = "writer-fleet"
-	// newsCall says that a view of a writer's clusters may have changed.
-	newsCall call.Call[call.Empty, call.Empty] = "writer-news"
+	// commitFleetCall commits the state of a fleet, and returns its index.
+	commitFleetCall call.Call[fleetRequest, uint64] = "writer-fleet"
+	// viewChangedCall says that a view of a writer's clusters may have changed.
+	viewChangedCall call.Call[call.Empty, call.Empty] = "writer-news"
 )
 
 const (
-	// leaseTime is how long a confirmation counts. It is shorter than an election.
+	// leaseTime is how long a confirmation is valid. It is shorter than an election.
 	leaseTime = 100 * time.Millisecond
-	// feedWait is how long the leader holds a feedCall without an update.
-	feedWait = 10 * time.Second
+	// feedPollTimeout is how long the leader keeps a feedCall open while there is no update.
+	feedPollTimeout = 10 * time.Second
 )
 
-// A Position identifies an Update. The zero value comes before all.
+// A Position identifies an Update. The zero value precedes all updates.
 type Position struct{ Term, Seq uint64 }
 
 type feedRequest struct {
 	Session string
-	Has     Position // Has is that of the last Update. Unless that is the leader's last too, a full one follows.
+	// Has is the position of the last Update received. If it is not the last one that the leader sent, the leader
+	// answers with a full update.
+	Has Position
 }
 
-// An Update is what the leader tells a writer.
+// An Update is a message from the leader to a writer.
 type Update struct {
 	Position
-	// Full means that the update replaces all earlier ones. Only such an update has Named.
+	// Full means that the update replaces all earlier updates. Named is set only in a full update.
 	Full  bool                    `json:",omitempty"`
-	Named map[string]shard.Writer `json:",omitempty"` // Named has the clusters of the writer.
-	// Index covers all that earlier writers may have described, and all that Proxies have acknowledged.
+	Named map[string]shard.Writer `json:",omitempty"` // the clusters assigned to the writer
+	// Index is at least as high as any index that earlier writers may have written statuses for, and any index that the
+	// proxies in Proxies have ACKed.
 	Index uint64 `json:",omitempty"`
 
-	// The leader sends itself none of these.
-	Proxies  *converge.Excerpt `json:",omitempty"`
-	Verdicts []dns.Verdict     `json:",omitempty"`
-	Review   []record.Key      `json:",omitempty"` // Review lists objects whose statuses have changed on the leader.
+	// The following fields are empty in the updates that the leader sends to itself.
+	Proxies  *converge.MirrorUpdate `json:",omitempty"`
+	Verdicts []dns.Verdict          `json:",omitempty"`
+	Review   []record.Key           `json:",omitempty"` // Review lists objects whose statuses have changed on the leader.
 }
 
 type fleetRequest struct {

@@ -160,7 +160,7 @@ func (w *world) elect(ctx context.Context) {
 	}
 	w.spread()
 	ctx, n.endTerm = context.WithCancel(ctx)
-	parts := LeaderParts{Session: n.session, Group: n, Named: n.writers, Applied: func() uint64 { return 0 },
+	parts := LeaderConfig{Session: n.session, Group: n, Assignments: n.writers, Applied: func() uint64 { return 0 },
 		AwaitReports: func(context.Context) bool { return true },
 		Subscribe:    func([]string, func()) *converge.Subscription { return nil },
 		Verdicts:     func([]string) []dns.Verdict { return nil }}
@@ -188,7 +188,7 @@ type attemptKey struct{}
 
 // RoundTrip is the API server. It knows when each write has entered the client.
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
-	a, began := r.Context().Value(appointmentKey{}).(*appointment), r.Context().Value(attemptKey{}).(time.Time)
+	a, began := r.Context().Value(assignmentKey{}).(*assignment), r.Context().Value(attemptKey{}).(time.Time)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	epoch, newest := a.writer.Epoch, w.newest[a.cluster]
@@ -211,12 +211,12 @@ func (n *node) run(ctx context.Context) {
 	if err != nil {
 		n.w.Fatal(err)
 	}
-	l := NewLocal(LocalParts{Session: n.session, Group: n, Learn: func(*Update) {}, Log: slog.New(slog.DiscardHandler),
-		Await: func(context.Context, string, uint64) error { return nil }})
+	l := NewLocal(LocalConfig{Session: n.session, Group: n, OnUpdate: func(*Update) {}, Log: slog.New(slog.DiscardHandler),
+		AwaitIndex: func(context.Context, string, uint64) error { return nil }})
 	n.w.running.Go(func() { l.Follow(ctx) })
 	n.w.running.Go(func() {
-		l.Each(ctx, func(ctx context.Context, cluster string) {
-			epoch := ctx.Value(appointmentKey{}).(*appointment).writer.Epoch
+		l.RunPerCluster(ctx, func(ctx context.Context, cluster string) {
+			epoch := ctx.Value(assignmentKey{}).(*assignment).writer.Epoch
 			for i := 1; loop.Pause(ctx, 23*time.Millisecond); i++ {
 				r, _ := http.NewRequestWithContext(context.WithValue(ctx, attemptKey{}, time.Now()), http.MethodPatch,
 					"http://"+cluster+".invalid/", nil)
@@ -286,7 +286,7 @@ func runWorld(t *testing.T, seed uint64) {
 	w.spread()
 	clear(w.written)
 	w.mu.Unlock()
-	time.Sleep(2 * feedWait)
+	time.Sleep(2 * feedPollTimeout)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for cluster, writer := range w.leader.named {

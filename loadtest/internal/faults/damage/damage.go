@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package damage finds the parts of bbolt files and of Raft's log, and flips their bits. It reads the files itself,
-// since their libraries do not tell where in a file something is.
+// Package damage locates entries in bbolt files and Raft log files, and corrupts them. It parses the files itself,
+// because their libraries do not expose file offsets.
 package damage
 
 import (
@@ -11,10 +11,10 @@ import (
 	"os"
 )
 
-var le = binary.LittleEndian
+var littleEndian = binary.LittleEndian
 
-// Flip inverts the bits of a mask in one byte of a file, and reads the byte back.
-func Flip(file string, offset int, mask byte) error {
+// FlipBits inverts the bits selected by mask in one byte of a file, and verifies that the byte has changed.
+func FlipBits(file string, offset int, mask byte) error {
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -41,21 +41,21 @@ func Truncate(file string, size int) error {
 	return os.Truncate(file, int64(size))
 }
 
-// Entry is a key of a bbolt file. All positions are offsets in the file.
+// Entry locates a key and its value in a bbolt file. All offsets count from the start of the file.
 type Entry struct {
-	Bucket, Key  string // Bucket is "" for the name of a bucket
-	KeyAt        int
-	ValueAt      int
+	Bucket, Key  string // Bucket is "" if Key is the name of a top-level bucket
+	KeyOffset    int
+	ValueOffset  int
 	ValueSize    int
-	PageAt       int // of the leaf page
-	Index, Count int // its place among the entries of the page, and their number
+	PageOffset   int // the offset of the leaf page that holds the entry
+	Index, Count int // the entry's index in the page, and the number of entries in the page
 }
 
-// CountOffset is the position of the number of entries in a page.
+// CountOffset is the offset of the entry count in a page header.
 const CountOffset = 10
 
 // The sizes of bbolt's structures.
-const pageHeader, element, bucketHeader = 16, 16, 16
+const pageHeaderSize, elementSize, bucketHeaderSize = 16, 16, 16
 
 // Entries returns the entries of the newest transaction of an intact bbolt file.
 func Entries(file string) ([]Entry, error) {
@@ -64,63 +64,64 @@ func Entries(file string) ([]Entry, error) {
 		return nil, err
 	}
 	const magic, sizeAt, rootAt, transactionAt = 0xED0CDAED, 8, 16, 48
-	if len(data) < 4096 || le.Uint32(data[pageHeader:]) != magic {
+	if len(data) < 4096 || littleEndian.Uint32(data[pageHeaderSize:]) != magic {
 		return nil, fmt.Errorf("%s is not a bbolt file", file)
 	}
-	w := walker{data: data, pageSize: int(le.Uint32(data[pageHeader+sizeAt:]))}
-	meta := data[pageHeader:]
-	if other := data[w.pageSize+pageHeader:]; le.Uint64(other[transactionAt:]) > le.Uint64(meta[transactionAt:]) {
+	w := pageWalker{data: data, pageSize: int(littleEndian.Uint32(data[pageHeaderSize+sizeAt:]))}
+	meta := data[pageHeaderSize:]
+	other := data[w.pageSize+pageHeaderSize:]
+	if littleEndian.Uint64(other[transactionAt:]) > littleEndian.Uint64(meta[transactionAt:]) {
 		meta = other
 	}
-	w.page("", int(le.Uint64(meta[rootAt:]))*w.pageSize)
+	w.walkPage("", int(littleEndian.Uint64(meta[rootAt:]))*w.pageSize)
 	return w.entries, nil
 }
 
-type walker struct {
+type pageWalker struct {
 	data     []byte
 	pageSize int
 	entries  []Entry
 }
 
-func (w *walker) page(bucket string, at int) {
+func (w *pageWalker) walkPage(bucket string, at int) {
 	const branch = 1
-	count := int(le.Uint16(w.data[at+CountOffset:]))
+	count := int(littleEndian.Uint16(w.data[at+CountOffset:]))
 	for i := range count {
-		e := at + pageHeader + i*element
-		if le.Uint16(w.data[at+8:]) == branch {
-			w.page(bucket, int(le.Uint64(w.data[e+8:]))*w.pageSize)
+		e := at + pageHeaderSize + i*elementSize
+		if littleEndian.Uint16(w.data[at+8:]) == branch {
+			w.walkPage(bucket, int(littleEndian.Uint64(w.data[e+8:]))*w.pageSize)
 			continue
 		}
-		key := e + int(le.Uint32(w.data[e+4:]))
-		value := key + int(le.Uint32(w.data[e+8:]))
-		entry := Entry{Bucket: bucket, Key: string(w.data[key:value]), KeyAt: key, ValueAt: value,
-			ValueSize: int(le.Uint32(w.data[e+12:])), PageAt: at, Index: i, Count: count}
+		key := e + int(littleEndian.Uint32(w.data[e+4:]))
+		value := key + int(littleEndian.Uint32(w.data[e+8:]))
+		entry := Entry{Bucket: bucket, Key: string(w.data[key:value]), KeyOffset: key, ValueOffset: value,
+			ValueSize: int(littleEndian.Uint32(w.data[e+12:])), PageOffset: at, Index: i, Count: count}
 		w.entries = append(w.entries, entry)
-		if isBucket := le.Uint32(w.data[e:]) == 1; !isBucket {
+		if isBucket := littleEndian.Uint32(w.data[e:]) == 1; !isBucket {
 			continue
 		}
-		root := int(le.Uint64(w.data[value:])) * w.pageSize
-		if root == 0 { // a small bucket has its page in the value
-			root = value + bucketHeader
+		root := int(littleEndian.Uint64(w.data[value:])) * w.pageSize
+		if root == 0 { // A small bucket stores its page inline, in the value.
+			root = value + bucketHeaderSize
 		}
-		w.page(entry.Key, root)
+		w.walkPage(entry.Key, root)
 	}
 }
 
-// Frame is an entry in a file of the log.
-type Frame struct{ HeaderAt, PayloadAt, Size int }
+// Frame locates an entry in a Raft log file.
+type Frame struct{ HeaderOffset, PayloadOffset, Size int }
 
 // Frames returns the entries in a segment of raft-wal.
 func Frames(file string) (frames []Frame, err error) {
 	data, err := os.ReadFile(file)
 	const fileHeader, header, entry, commit = 32, 8, 1, 3
 	for at := fileHeader; at+header <= len(data) && data[at] != 0; {
-		size := int(le.Uint32(data[at+4:]))
+		size := int(littleEndian.Uint32(data[at+4:]))
 		switch data[at] {
-		case commit: // it has a checksum in place of a size
+		case commit: // A commit frame has a checksum in place of a size.
 			size = 0
 		case entry:
-			frames = append(frames, Frame{HeaderAt: at, PayloadAt: at + header, Size: size})
+			frames = append(frames, Frame{HeaderOffset: at, PayloadOffset: at + header, Size: size})
 		}
 		at += header + (size+7)/8*8
 	}

@@ -8,29 +8,31 @@ import (
 	"time"
 )
 
-// Churn is the work that a group has done to reorganize itself.
+// Churn counts the work that a group of replicas has done to reorganize itself.
 type Churn struct {
-	Leaders int            // changes of leader
-	Moves   map[string]int // shards that got another owner, by member cluster
-	Lists   map[string]int // full lists of a kind, by member cluster
+	LeaderChanges int            // how often the leader has changed
+	Moves         map[string]int // the number of shards that changed owner, by member cluster
+	Lists         map[string]int // the number of full list requests, by member cluster
 }
 
-// Contained judges the churn during a fault of one member cluster, which must not concern the leader or other clusters.
-func (j *Judge) Contained(now time.Time, c Churn, cluster string) {
-	if c.Leaders > 0 {
-		j.Violate(now, Spread, "the leader", "it has changed %d times", c.Leaders)
+// CheckContained checks the churn during a fault in one member cluster. The fault must not change the leader, or cause
+// shard moves or full lists in other clusters.
+func (j *Judge) CheckContained(now time.Time, c Churn, cluster string) {
+	if c.LeaderChanges > 0 {
+		j.AddViolation(now, FaultSpread, "the leader", "it has changed %d times", c.LeaderChanges)
 	}
 	for _, other := range slices.Concat(slices.Sorted(maps.Keys(c.Moves)), slices.Sorted(maps.Keys(c.Lists))) {
 		if other != cluster && c.Moves[other]+c.Lists[other] > 0 {
-			j.Violate(now, Spread, "cluster "+other, "%d shards have moved, and there were %d full lists", c.Moves[other],
-				c.Lists[other])
+			j.AddViolation(now, FaultSpread, "cluster "+other, "%d shards have moved, and there were %d full lists",
+				c.Moves[other], c.Lists[other])
 		}
 	}
 }
 
-// Unmoved judges the churn during a fault that hits all readers of a member cluster alike, so that no move can help.
-func (j *Judge) Unmoved(now time.Time, c Churn, cluster string) {
+// CheckNoMoves checks that no shard of a member cluster has moved. It is meant for faults that affect all readers of
+// the cluster equally, where a move cannot help.
+func (j *Judge) CheckNoMoves(now time.Time, c Churn, cluster string) {
 	if c.Moves[cluster] > 0 {
-		j.Violate(now, NeedlessMove, "cluster "+cluster, "%d shards have moved", c.Moves[cluster])
+		j.AddViolation(now, NeedlessMove, "cluster "+cluster, "%d shards have moved", c.Moves[cluster])
 	}
 }

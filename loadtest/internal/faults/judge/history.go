@@ -13,11 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/changes"
 )
 
-// DoorPolicy returns the name of the AccessPolicy of a version of Policy. Each is created once, and deleted once.
-func DoorPolicy(version int) string { return fmt.Sprint("door-", version) }
+// ToggledPolicyName returns the name of the AccessPolicy for a version of the Policy setting. Each name is created once
+// and deleted once.
+func ToggledPolicyName(version int) string { return fmt.Sprint("door-", version) }
 
-// History judges entries of the group's history, newest first. namespaces are those of the tenants.
-func (j *Judge) History(now time.Time, entries []api.Change, namespaces []string) {
+// CheckHistory checks that the group's change history shows no regression and no false deletion. entries are ordered
+// newest first, and namespaces holds the namespace of each tenant.
+func (j *Judge) CheckHistory(now time.Time, entries []api.Change, namespaces []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	deleted := map[[2]string]bool{}
@@ -35,11 +37,11 @@ func (j *Judge) History(now time.Time, entries []api.Change, namespaces []string
 		case c.Action == api.Created && deleted[id]:
 			what = "is back after its deletion"
 		case c.Kind == "HTTPRoute":
-			what = lowered(c.Details)
+			what = describeRegression(c.Details)
 		}
 		if what != "" {
-			j.violate(now, WentBack, "the history", "at index %d, %s %s of tenant %d %s", c.Index, c.Kind, c.Name, tenant,
-				what)
+			j.addViolationLocked(now, VersionRegressed, "the history", "at index %d, %s %s of tenant %d %s", c.Index, c.Kind,
+				c.Name, tenant, what)
 		}
 	}
 }
@@ -47,11 +49,11 @@ func (j *Judge) History(now time.Time, entries []api.Change, namespaces []string
 func (j *Judge) wasDeleted(tenant int, c api.Change) bool {
 	var version int
 	_, err := fmt.Sscanf(c.Name, "door-%d", &version)
-	return err == nil && version < j.newest(Fact{tenant, Policy})
+	return err == nil && version < j.newestVersion(TenantSetting{tenant, Policy})
 }
 
-// lowered describes a difference that lowers the version of a route, and is "" if there is none.
-func lowered(differences []changes.Difference) string {
+// describeRegression describes a difference that lowers the version of a route. It returns "" if there is none.
+func describeRegression(differences []changes.Difference) string {
 	for _, d := range differences {
 		from, errOld := strconv.Atoi(d.Old)
 		to, errNew := strconv.Atoi(d.New)

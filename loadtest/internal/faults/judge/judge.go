@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package judge decides whether the answers of Envoys are right, given what was written to the cluster and when.
+// Package judge decides whether the responses of Envoys are correct, given what was written to the cluster and when.
 //
-// Each tenant has four settings, whose versions only grow. An answer shows that a setting's version at an Envoy lies
-// in a range. The judge keeps the highest version that each Envoy has shown, also across its restarts. A range below
-// that is a step back. A range below a version that was written too long ago is a late change.
+// Each tenant has four settings, whose versions only increase. A response shows that an Envoy's version of a setting
+// lies in a certain range. The judge remembers the highest version that each Envoy has served, even across restarts of
+// that Envoy. A range below the remembered version is a regression. A range below a version that was written too long
+// ago is a late change.
 package judge
 
 import (
@@ -15,154 +16,162 @@ import (
 	"time"
 )
 
-// Setting is something of a tenant that changes.
+// Setting is a part of a tenant's configuration that changes during a trial.
 type Setting int
 
-// The settings. Each begins at version 1.
+// These are the settings. Each starts at version 1.
 const (
-	Route     Setting = iota // its version is in a header of the response
-	Endpoint                 // version v leads to backend v % Backends
-	Passwords                // version v has revoked the users below v
-	Policy                   // the route of the request Door has a policy if the version plus the tenant is even
+	Route     Setting = iota // a response header shows the version
+	Endpoint                 // version v routes to backend v % BackendCount
+	Passwords                // version v revokes the users with numbers below v
+	Policy                   // the route of ProbeToggledRoute has a policy if version+tenant is even
 )
 
 // Settings lists all settings.
 var Settings = []Setting{Route, Endpoint, Passwords, Policy}
 
-// Backends is the number of backends through which an endpoint cycles.
-const Backends = 8
+// BackendCount is the number of backends that a tenant's endpoint cycles through.
+const BackendCount = 8
 
 func (s Setting) String() string { return [...]string{"route", "endpoint", "passwords", "policy"}[s] }
 
-// Fact is one setting of one tenant.
-type Fact struct {
+// TenantSetting identifies one setting of one tenant.
+type TenantSetting struct {
 	Tenant  int
 	Setting Setting
 }
 
-func (f Fact) String() string { return fmt.Sprintf("the %s of tenant %d", f.Setting, f.Tenant) }
+func (f TenantSetting) String() string {
+	return fmt.Sprintf("the %s of tenant %d", f.Setting, f.Tenant)
+}
 
-// Closed reports whether a version of a tenant's Policy asks for a password.
-func Closed(tenant, version int) bool { return (tenant+version)%2 == 0 }
+// RequiresPassword reports whether the given version of a tenant's Policy setting requires a password.
+func RequiresPassword(tenant, version int) bool { return (tenant+version)%2 == 0 }
 
-// Rule is a promise that can be broken.
+// Rule is a guarantee of Fleetgate that the judge checks. Its value describes the violation.
 type Rule string
 
-// The rules.
+// These are the rules, named after their violations.
 const (
-	WrongAnswer  Rule = "wrong answer"
-	OpenRoute    Rule = "open route"
-	RevokedWorks Rule = "revoked password works"
-	WentBack     Rule = "went back"
-	EndpointBack Rule = "endpoint went back" // WentBack includes it
-	Lost         Rule = "request lost"
-	Refused      Rule = "protected route refuses all" // Lost includes it
-	Late         Rule = "late change"
-	Unnamed      Rule = "cause not named"
-	NotHealed    Rule = "not healed"
-	NotPaused    Rule = "change during a pause"
-	Spread       Rule = "fault has spread"
-	NeedlessMove Rule = "needless move"
+	WrongAnswer          Rule = "wrong answer"
+	OpenRoute            Rule = "open route"
+	RevokedPasswordWorks Rule = "revoked password works"
+	VersionRegressed     Rule = "went back"
+	EndpointRegressed    Rule = "endpoint went back" // suspending VersionRegressed suspends this rule too
+	RequestLost          Rule = "request lost"
+	ValidUserDenied      Rule = "protected route refuses all" // suspending RequestLost suspends this rule too
+	LateChange           Rule = "late change"
+	MissingFinding       Rule = "cause not named"
+	NotHealed            Rule = "not healed"
+	ChangeDuringPause    Rule = "change during a pause"
+	FaultSpread          Rule = "fault has spread"
+	NeedlessMove         Rule = "needless move"
 )
 
-// Verdict is the judgement of a period.
+// Verdict is the judge's result for a period of time.
 type Verdict struct {
-	Violations []string // the first of each rule and place
+	Violations []string // the first violation of each rule at each place
 	Requests   int
-	Lost       int           // requests without an answer, excused or not
-	Wait       time.Duration // the longest that a change took, without the time in which it was excused
+	Lost       int // requests that were not served, even if RequestLost was suspended
+	// the longest that a change took, not counting time in which it was allowed to be late
+	LongestWait time.Duration
 }
 
-// Judge may be used by several goroutines. The requests to one Envoy must be sent one after another.
+// Judge tracks the written versions, checks responses against them, and collects violations. It is safe for concurrent
+// use, but the requests to each Envoy must be sent one at a time.
 type Judge struct {
-	limit time.Duration
+	changeLimit time.Duration
 
-	mu      sync.Mutex
-	written map[Fact][]time.Time // when each version was written; zero while that is in progress
-	envoys  map[string]*envoy
-	holds   map[Setting]*excuse // from Late, at all Envoys
-	ceiling Mark                // the highest versions that may show during a pause
-	verdict Verdict
-	seen    map[string]bool // rules and places that the verdict has
+	mu             sync.Mutex
+	writeTimes     map[TenantSetting][]time.Time // the write time of each version; zero during the write
+	envoys         map[string]*envoyState
+	lateExemptions map[Setting]*exemption // suspensions of LateChange that apply to all Envoys
+	maxVersions    Versions               // the highest versions that may be served during a pause
+	verdict        Verdict
+	reported       map[string]bool // the rule and place of each violation in verdict
 }
 
-type envoy struct {
-	name    string
-	floor   map[Fact]int
-	excuses map[Rule]*excuse
+type envoyState struct {
+	name         string
+	seenVersions map[TenantSetting]int
+	exemptions   map[Rule]*exemption
 }
 
-type excuse struct {
-	open  int
-	ended time.Time
+type exemption struct {
+	active int
+	ended  time.Time
 }
 
-// New returns a judge of Envoys that serve version 1 of all settings. A change is late after limit; 0 = never.
+// New returns a judge for Envoys that initially serve version 1 of all settings. A change is late if it takes longer
+// than limit. A limit of 0 means that no change is late.
 func New(tenants int, envoys []string, limit time.Duration) *Judge {
-	j := &Judge{limit: limit, written: map[Fact][]time.Time{}, envoys: map[string]*envoy{}, seen: map[string]bool{},
-		holds: map[Setting]*excuse{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}}}
+	j := &Judge{changeLimit: limit, writeTimes: map[TenantSetting][]time.Time{}, envoys: map[string]*envoyState{},
+		reported:       map[string]bool{},
+		lateExemptions: map[Setting]*exemption{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}}}
 	for _, name := range envoys {
-		j.envoys[name] = &envoy{name: name, floor: map[Fact]int{},
-			excuses: map[Rule]*excuse{Lost: {}, Refused: {}, Late: {}, WentBack: {}, EndpointBack: {}}}
+		j.envoys[name] = &envoyState{name: name, seenVersions: map[TenantSetting]int{},
+			exemptions: map[Rule]*exemption{RequestLost: {}, ValidUserDenied: {}, LateChange: {}, VersionRegressed: {},
+				EndpointRegressed: {}}}
 	}
 	for tenant := range tenants {
 		for _, s := range Settings {
-			f := Fact{tenant, s}
-			j.written[f] = make([]time.Time, 2)
+			f := TenantSetting{tenant, s}
+			j.writeTimes[f] = make([]time.Time, 2)
 			for _, e := range j.envoys {
-				e.floor[f] = 1
+				e.seenVersions[f] = 1
 			}
 		}
 	}
 	return j
 }
 
-func (j *Judge) newest(f Fact) int { return len(j.written[f]) - 1 }
+func (j *Judge) newestVersion(f TenantSetting) int { return len(j.writeTimes[f]) - 1 }
 
-// Begin returns the next version of a fact, which the caller must write, and then report to Written. It returns false
-// if answers could not tell that version from an earlier one that an Envoy may still have.
-func (j *Judge) Begin(f Fact) (version int, ok bool) {
+// BeginWrite returns the next version of a setting. The caller must write that version, and then call EndWrite. ok is
+// false if responses could not distinguish the new version from an earlier version that an Envoy may still serve.
+func (j *Judge) BeginWrite(f TenantSetting) (version int, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	ahead := map[Setting]int{Policy: 1, Endpoint: Backends / 2}[f.Setting]
+	ahead := map[Setting]int{Policy: 1, Endpoint: BackendCount / 2}[f.Setting]
 	for _, e := range j.envoys {
-		if ahead > 0 && j.newest(f)-e.floor[f] >= ahead {
+		if ahead > 0 && j.newestVersion(f)-e.seenVersions[f] >= ahead {
 			return 0, false
 		}
 	}
-	j.written[f] = append(j.written[f], time.Time{})
-	return j.newest(f), true
+	j.writeTimes[f] = append(j.writeTimes[f], time.Time{})
+	return j.newestVersion(f), true
 }
 
-// Written records when the write of a version returned.
-func (j *Judge) Written(f Fact, version int, at time.Time) {
+// EndWrite records the time at which the write of a version returned.
+func (j *Judge) EndWrite(f TenantSetting, version int, at time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.written[f][version] = at
+	j.writeTimes[f][version] = at
 }
 
-// Mark is a version of each fact.
-type Mark map[Fact]int
+// Versions maps each setting of each tenant to a version.
+type Versions map[TenantSetting]int
 
-// Mark returns the newest versions.
-func (j *Judge) Mark() Mark {
+// NewestVersions returns the newest version of every setting.
+func (j *Judge) NewestVersions() Versions {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	m := Mark{}
-	for f := range j.written {
-		m[f] = j.newest(f)
+	m := Versions{}
+	for f := range j.writeTimes {
+		m[f] = j.newestVersion(f)
 	}
 	return m
 }
 
-// Lacking describes a version of a mark that an Envoy has not shown, and is "" if there is none. It leaves out the
-// Envoys and the settings whose changes may be late.
-func (j *Judge) Lacking(m Mark) string {
+// DescribeMissing describes a version in m that some Envoy has not served yet, or returns "" if there is none. It
+// ignores Envoys and settings whose changes are currently allowed to be late.
+func (j *Judge) DescribeMissing(m Versions) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, e := range j.envoys {
 		for f, version := range m {
-			if e.floor[f] < version && e.excuses[Late].open == 0 && j.holds[f.Setting].open == 0 {
+			if e.seenVersions[f] < version && e.exemptions[LateChange].active == 0 &&
+				j.lateExemptions[f.Setting].active == 0 {
 				return fmt.Sprintf("Envoy %s lacks version %d of %s", e.name, version, f)
 			}
 		}
@@ -170,160 +179,170 @@ func (j *Judge) Lacking(m Mark) string {
 	return ""
 }
 
-// Has reports whether an Envoy has shown all versions of a mark.
-func (j *Judge) Has(envoy string, m Mark) bool {
+// HasVersions reports whether an Envoy has served all versions in m, or later versions.
+func (j *Judge) HasVersions(envoy string, m Versions) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for f, version := range m {
-		if j.envoys[envoy].floor[f] < version {
+		if j.envoys[envoy].seenVersions[f] < version {
 			return false
 		}
 	}
 	return true
 }
 
-// Excuse suspends the rule Lost, Refused, Late, WentBack or EndpointBack for an Envoy, until end is called.
-func (j *Judge) Excuse(envoy string, rule Rule) (end func(time.Time)) {
+// SuspendRule suspends a rule for one Envoy until end is called. The rule must be RequestLost, ValidUserDenied,
+// LateChange, VersionRegressed or EndpointRegressed.
+func (j *Judge) SuspendRule(envoy string, rule Rule) (end func(time.Time)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.open(j.envoys[envoy].excuses[rule])
+	return j.activate(j.envoys[envoy].exemptions[rule])
 }
 
-// Hold suspends the rule Late for some settings at all Envoys, until end is called. All others must still arrive.
-func (j *Judge) Hold(settings ...Setting) (end func(time.Time)) {
+// AllowLate suspends the LateChange rule for the given settings at all Envoys, until end is called. Changes to other
+// settings must still arrive in time.
+func (j *Judge) AllowLate(settings ...Setting) (end func(time.Time)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var held []*excuse
+	var held []*exemption
 	for _, s := range settings {
-		held = append(held, j.holds[s])
+		held = append(held, j.lateExemptions[s])
 	}
-	return j.open(held...)
+	return j.activate(held...)
 }
 
-func (j *Judge) open(excuses ...*excuse) (end func(time.Time)) {
+func (j *Judge) activate(excuses ...*exemption) (end func(time.Time)) {
 	for _, x := range excuses {
-		x.open++
+		x.active++
 	}
 	return func(at time.Time) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		for _, x := range excuses {
-			x.open--
+			x.active--
 			x.ended = at
 		}
 	}
 }
 
-// Freeze forbids Envoys to show later versions of some settings than those written so far, until thaw is called.
-func (j *Judge) Freeze(settings ...Setting) (thaw func()) {
-	ceiling := j.Mark()
-	maps.DeleteFunc(ceiling, func(f Fact, _ int) bool { return !slices.Contains(settings, f.Setting) })
-	set := func(m Mark) {
+// FreezeVersions forbids Envoys to serve any version of the given settings that is written from now on, until thaw is
+// called.
+func (j *Judge) FreezeVersions(settings ...Setting) (thaw func()) {
+	ceiling := j.NewestVersions()
+	maps.DeleteFunc(ceiling, func(f TenantSetting, _ int) bool { return !slices.Contains(settings, f.Setting) })
+	set := func(m Versions) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.ceiling = m
+		j.maxVersions = m
 	}
 	set(ceiling)
 	return func() { set(nil) }
 }
 
-// Within judges the slowest change since the last verdict by a tighter limit, unless the judge has no limit at all.
-func (j *Judge) Within(now time.Time, limit time.Duration) {
+// CheckLongestWait checks the slowest change since the last verdict against a stricter limit. It does nothing if the
+// judge was created without a limit.
+func (j *Judge) CheckLongestWait(now time.Time, limit time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.limit > 0 && j.verdict.Wait > limit {
-		j.violate(now, Late, "the slowest", "it has taken %.1f s, want at most %v", j.verdict.Wait.Seconds(), limit)
+	if j.changeLimit > 0 && j.verdict.LongestWait > limit {
+		j.addViolationLocked(now, LateChange, "the slowest", "it has taken %.1f s, want at most %v",
+			j.verdict.LongestWait.Seconds(), limit)
 	}
 }
 
-func (x *excuse) covers(at time.Time) bool { return x.open > 0 || at.Before(x.ended) }
+func (x *exemption) covers(at time.Time) bool { return x.active > 0 || at.Before(x.ended) }
 
-func (e *envoy) excused(rule Rule, sent time.Time) bool { return e.excuses[rule].covers(sent) }
+func (e *envoyState) isExempt(rule Rule, sent time.Time) bool { return e.exemptions[rule].covers(sent) }
 
-// Violate records that a rule was broken at a place, such as an Envoy.
-func (j *Judge) Violate(at time.Time, rule Rule, place, format string, args ...any) {
+// AddViolation records that a rule was violated at a place, such as an Envoy.
+func (j *Judge) AddViolation(at time.Time, rule Rule, place, format string, args ...any) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.violate(at, rule, place, format, args...)
+	j.addViolationLocked(at, rule, place, format, args...)
 }
 
-func (j *Judge) violate(at time.Time, rule Rule, place, format string, args ...any) {
-	if key := string(rule) + ": " + place; !j.seen[key] {
-		j.seen[key] = true
+func (j *Judge) addViolationLocked(at time.Time, rule Rule, place, format string, args ...any) {
+	if key := string(rule) + ": " + place; !j.reported[key] {
+		j.reported[key] = true
 		j.verdict.Violations = append(j.verdict.Violations,
 			fmt.Sprintf("%s: %s (%s)", key, fmt.Sprintf(format, args...), at.UTC().Format("15:04:05.000")))
 	}
 }
 
-// Broken reports whether a rule was broken since the last verdict.
-func (j *Judge) Broken() bool {
+// HasViolations reports whether any rule was violated since the last verdict.
+func (j *Judge) HasViolations() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return len(j.seen) > 0
+	return len(j.reported) > 0
 }
 
-// ForgetWaits leaves the changes so far out of the next verdict's Wait. If they were late, that still counts.
-func (j *Judge) ForgetWaits() {
+// ResetLongestWait excludes the changes so far from the next verdict's LongestWait. Violations that were already
+// recorded for late changes remain.
+func (j *Judge) ResetLongestWait() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.verdict.Wait = 0
+	j.verdict.LongestWait = 0
 }
 
-// Verdict returns the judgement of the time since the last call.
-func (j *Judge) Verdict() Verdict {
+// TakeVerdict returns the verdict for the time since the last call, and starts a new period.
+func (j *Judge) TakeVerdict() Verdict {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	v := j.verdict
-	j.verdict, j.seen = Verdict{}, map[string]bool{}
+	j.verdict, j.reported = Verdict{}, map[string]bool{}
 	return v
 }
 
-// observe judges that an answer shows a version of a fact between low and high.
-func (j *Judge) observe(e *envoy, f Fact, low, high int, a Answer) {
+// observeVersion checks a response which shows that an Envoy's version of a setting is between low and high, inclusive.
+func (j *Judge) observeVersion(e *envoyState, f TenantSetting, low, high int, a Answer) {
 	place := "Envoy " + e.name
-	if ceiling, frozen := j.ceiling[f]; frozen && low > ceiling {
-		j.violate(a.Sent, NotPaused, place, "it has version %d of %s, but the pause began at %d", low, f, ceiling)
+	if ceiling, frozen := j.maxVersions[f]; frozen && low > ceiling {
+		j.addViolationLocked(a.Sent, ChangeDuringPause, place, "it has version %d of %s, but the pause began at %d", low, f,
+			ceiling)
 	}
-	switch floor := e.floor[f]; {
-	case low > j.newest(f):
-		j.violate(a.Sent, WrongAnswer, place, "it has version %d of %s, which was never written", low, f)
+	switch floor := e.seenVersions[f]; {
+	case low > j.newestVersion(f):
+		j.addViolationLocked(a.Sent, WrongAnswer, place, "it has version %d of %s, which was never written", low, f)
 		return
-	case high < floor && (e.excused(WentBack, a.Sent) || f.Setting == Endpoint && e.excused(EndpointBack, a.Sent)):
-		e.floor[f] = max(1, high)
+	case high < floor && (e.isExempt(VersionRegressed, a.Sent) ||
+		f.Setting == Endpoint && e.isExempt(EndpointRegressed, a.Sent)):
+		e.seenVersions[f] = max(1, high)
 	case high < floor:
-		j.violate(a.Sent, stepBack(f, high), place, "it has version %d of %s or an older one, after %d", high, f, floor)
+		j.addViolationLocked(a.Sent, regressionRule(f, high), place, "it has version %d of %s or an older one, after %d",
+			high, f, floor)
 	case low > floor:
-		j.awaited(e, f, floor+1, a.Sent)
-		e.floor[f] = low
+		j.recordWait(e, f, floor+1, a.Sent)
+		e.seenVersions[f] = low
 	}
-	if high < j.newest(f) {
-		j.awaited(e, f, high+1, a.Sent)
+	if high < j.newestVersion(f) {
+		j.recordWait(e, f, high+1, a.Sent)
 	}
 }
 
-// stepBack returns the rule that a return to a version breaks.
-func stepBack(f Fact, version int) Rule {
+// regressionRule returns the rule that is violated when a setting goes back to the given version.
+func regressionRule(f TenantSetting, version int) Rule {
 	switch {
 	case f.Setting == Passwords:
-		return RevokedWorks
+		return RevokedPasswordWorks
 	case f.Setting == Endpoint:
-		return EndpointBack
-	case f.Setting == Policy && !Closed(f.Tenant, version):
+		return EndpointRegressed
+	case f.Setting == Policy && !RequiresPassword(f.Tenant, version):
 		return OpenRoute
 	}
-	return WentBack
+	return VersionRegressed
 }
 
-// awaited judges that an Envoy has not shown a version before now.
-func (j *Judge) awaited(e *envoy, f Fact, version int, now time.Time) {
-	written := j.written[f][version]
-	hold := j.holds[f.Setting]
-	if written.IsZero() || e.excused(Late, now) || hold.covers(now) {
+// recordWait records that an Envoy had not served a version before now, and adds a violation if the change is late.
+func (j *Judge) recordWait(e *envoyState, f TenantSetting, version int, now time.Time) {
+	written := j.writeTimes[f][version]
+	hold := j.lateExemptions[f.Setting]
+	if written.IsZero() || e.isExempt(LateChange, now) || hold.covers(now) {
 		return
 	}
-	waited := now.Sub(slices.MaxFunc([]time.Time{written, e.excuses[Late].ended, hold.ended}, time.Time.Compare))
-	j.verdict.Wait = max(j.verdict.Wait, waited)
-	if j.limit > 0 && waited > j.limit {
-		j.violate(now, Late, "Envoy "+e.name, "it has waited %.1f s for version %d of %s", waited.Seconds(), version, f)
+	waited := now.Sub(slices.MaxFunc([]time.Time{written, e.exemptions[LateChange].ended, hold.ended}, time.Time.Compare))
+	j.verdict.LongestWait = max(j.verdict.LongestWait, waited)
+	if j.changeLimit > 0 && waited > j.changeLimit {
+		j.addViolationLocked(now, LateChange, "Envoy "+e.name, "it has waited %.1f s for version %d of %s",
+			waited.Seconds(), version, f)
 	}
 }

@@ -11,18 +11,19 @@ import (
 // Probe is a kind of request.
 type Probe int
 
-// The probes. All but Site go to paths of the same host, so they reach the open route if their own is missing.
+// These are the probes. All use the same hostname, so a probe whose own route is missing reaches the open route.
 const (
-	Site      Probe = iota // the open route, which shows Route and Endpoint
-	Door                   // the route that gets and loses a policy, without a password
-	Stranger               // the protected route, without a password
-	Keeper                 // the protected route, as a user who is never revoked
-	Revoked                // the protected route, as the last user whom this Envoy has refused
-	Candidate              // the protected route, as the next user to be revoked
+	ProbeOpenRoute    Probe = iota // the open route, which reveals the Route and Endpoint versions
+	ProbeToggledRoute              // the route that gains and loses a policy, without a password
+	ProbeAnonymous                 // the protected route, without a password
+	ProbeValidUser                 // the protected route, as a user who is never revoked
+	ProbeRevokedUser               // the protected route, as the last user that this Envoy has denied
+	ProbeNextRevoked               // the protected route, as the next user to be revoked
 )
 
 // Probes lists all probes.
-var Probes = []Probe{Site, Door, Stranger, Keeper, Revoked, Candidate}
+var Probes = []Probe{ProbeOpenRoute, ProbeToggledRoute, ProbeAnonymous, ProbeValidUser, ProbeRevokedUser,
+	ProbeNextRevoked}
 
 // Route returns the name of the route that answers a probe.
 func (p Probe) Route() string {
@@ -33,7 +34,7 @@ func (p Probe) Route() string {
 type Request struct {
 	Tenant int
 	Probe  Probe
-	User   int // for Revoked and Candidate
+	User   int // the user's number, for ProbeRevokedUser and ProbeNextRevoked
 }
 
 func (q Request) String() string {
@@ -41,53 +42,54 @@ func (q Request) String() string {
 		"the vault with a valid password", "the vault with a revoked password", "the vault"}[q.Probe], q.Tenant)
 }
 
-// Answer is what an Envoy has answered.
+// Answer is the outcome of one request to an Envoy.
 type Answer struct {
 	Sent    time.Time
-	Err     error // there was no response
+	Err     error // set if there was no response
 	Status  int
-	Tenant  int    // from the header that the route sets
-	Route   string // likewise
-	Version int    // likewise
-	Backend int    // from the body; -1 if no backend has written it
+	Tenant  int    // from the x-route response header
+	Route   string // from the x-route response header
+	Version int    // from the x-version response header
+	Backend int    // from the response body; -1 if the response did not come from a backend
 }
 
-// Request returns the request of a probe for an Envoy.
+// Request returns the request that a probe should send to an Envoy.
 func (j *Judge) Request(envoy string, tenant int, p Probe) Request {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	q := Request{Tenant: tenant, Probe: p, User: j.envoys[envoy].floor[Fact{tenant, Passwords}]}
-	if p == Revoked {
+	q := Request{Tenant: tenant, Probe: p, User: j.envoys[envoy].seenVersions[TenantSetting{tenant, Passwords}]}
+	if p == ProbeRevokedUser {
 		q.User--
 	}
 	return q
 }
 
-// Pending returns the probes of a tenant that would show changes which an Envoy has not shown yet. There are
-// none while changes may be late.
-func (j *Judge) Pending(envoy string, tenant int) (probes []Probe) {
+// PendingProbes returns the probes that would reveal a tenant's changes that an Envoy has not served yet. It omits
+// changes that are currently allowed to be late.
+func (j *Judge) PendingProbes(envoy string, tenant int) (probes []Probe) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.envoys[envoy].excuses[Late].open > 0 {
+	if j.envoys[envoy].exemptions[LateChange].active > 0 {
 		return nil
 	}
 	lacks := func(s Setting) bool {
-		return j.holds[s].open == 0 && j.envoys[envoy].floor[Fact{tenant, s}] < j.newest(Fact{tenant, s})
+		return j.lateExemptions[s].active == 0 &&
+			j.envoys[envoy].seenVersions[TenantSetting{tenant, s}] < j.newestVersion(TenantSetting{tenant, s})
 	}
 	if lacks(Route) || lacks(Endpoint) {
-		probes = append(probes, Site)
+		probes = append(probes, ProbeOpenRoute)
 	}
 	if lacks(Policy) {
-		probes = append(probes, Door)
+		probes = append(probes, ProbeToggledRoute)
 	}
 	if lacks(Passwords) {
-		probes = append(probes, Candidate)
+		probes = append(probes, ProbeNextRevoked)
 	}
 	return probes
 }
 
-// Answered judges an answer, and reports whether the request was served rather than lost.
-func (j *Judge) Answered(envoy string, q Request, a Answer) bool {
+// CheckAnswer checks the answer to a request, and reports whether the request was served rather than lost.
+func (j *Judge) CheckAnswer(envoy string, q Request, a Answer) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	e, place := j.envoys[envoy], "Envoy "+envoy
@@ -96,43 +98,44 @@ func (j *Judge) Answered(envoy string, q Request, a Answer) bool {
 	switch {
 	case a.Err != nil || a.Status >= http.StatusInternalServerError || a.Status == http.StatusForbidden:
 		j.verdict.Lost++
-		if !e.excused(Lost, a.Sent) && (q.Probe == Site || !e.excused(Refused, a.Sent)) {
-			j.violate(a.Sent, Lost, place, "%s: status %d, error %v", q, a.Status, a.Err)
+		if !e.isExempt(RequestLost, a.Sent) && (q.Probe == ProbeOpenRoute || !e.isExempt(ValidUserDenied, a.Sent)) {
+			j.addViolationLocked(a.Sent, RequestLost, place, "%s: status %d, error %v", q, a.Status, a.Err)
 		}
 		return false
-	case passed && q.Probe == Stranger:
-		j.violate(a.Sent, OpenRoute, place, "%s is answered by the route %s", q, a.Route)
+	case passed && q.Probe == ProbeAnonymous:
+		j.addViolationLocked(a.Sent, OpenRoute, place, "%s is answered by the route %s", q, a.Route)
 	case passed && (a.Tenant != q.Tenant || a.Route != q.Probe.Route() || a.Backend < 0):
-		j.violate(a.Sent, WrongAnswer, place, "%s is answered by the route %q of tenant %d", q, a.Route, a.Tenant)
-	case !passed && (a.Status != http.StatusUnauthorized || q.Probe == Site || q.Probe == Keeper):
-		j.violate(a.Sent, WrongAnswer, place, "%s has status %d", q, a.Status)
+		j.addViolationLocked(a.Sent, WrongAnswer, place, "%s is answered by the route %q of tenant %d", q, a.Route,
+			a.Tenant)
+	case !passed && (a.Status != http.StatusUnauthorized || q.Probe == ProbeOpenRoute || q.Probe == ProbeValidUser):
+		j.addViolationLocked(a.Sent, WrongAnswer, place, "%s has status %d", q, a.Status)
 	default:
-		j.versions(e, q, a)
+		j.observeAnswer(e, q, a)
 	}
 	return true
 }
 
-// versions observes the versions that a plausible answer shows.
-func (j *Judge) versions(e *envoy, q Request, a Answer) {
+// observeAnswer derives the versions that an otherwise valid answer reveals, and checks them.
+func (j *Judge) observeAnswer(e *envoyState, q Request, a Answer) {
 	passed := a.Status == http.StatusOK
 	switch q.Probe {
-	case Site:
-		j.observe(e, Fact{q.Tenant, Route}, a.Version, a.Version, a)
-		f := Fact{q.Tenant, Endpoint}
-		version := max(0, j.newest(f)-(j.newest(f)-a.Backend+Backends)%Backends)
-		j.observe(e, f, version, version, a)
-	case Door:
-		f := Fact{q.Tenant, Policy}
-		version := j.newest(f)
-		if Closed(q.Tenant, version) == passed {
+	case ProbeOpenRoute:
+		j.observeVersion(e, TenantSetting{q.Tenant, Route}, a.Version, a.Version, a)
+		f := TenantSetting{q.Tenant, Endpoint}
+		version := max(0, j.newestVersion(f)-(j.newestVersion(f)-a.Backend+BackendCount)%BackendCount)
+		j.observeVersion(e, f, version, version, a)
+	case ProbeToggledRoute:
+		f := TenantSetting{q.Tenant, Policy}
+		version := j.newestVersion(f)
+		if RequiresPassword(q.Tenant, version) == passed {
 			version--
 		}
-		j.observe(e, f, version, version, a)
-	case Revoked, Candidate:
-		if f := (Fact{q.Tenant, Passwords}); passed {
-			j.observe(e, f, 0, q.User, a)
+		j.observeVersion(e, f, version, version, a)
+	case ProbeRevokedUser, ProbeNextRevoked:
+		if f := (TenantSetting{q.Tenant, Passwords}); passed {
+			j.observeVersion(e, f, 0, q.User, a)
 		} else {
-			j.observe(e, f, q.User+1, max(q.User+1, j.newest(f)), a)
+			j.observeVersion(e, f, q.User+1, max(q.User+1, j.newestVersion(f)), a)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// ShiftClock moves the wall clock of one process, until restore is called or the process ends. Time namespaces move
-// only the monotonic clocks, so it redirects clock_gettime in the process's private copy of the vDSO.
+// ShiftClock shifts the wall clock of one process, until restore is called or the process ends. Linux time namespaces
+// shift only the monotonic clocks, so ShiftClock patches clock_gettime in the process's private copy of the vDSO.
 func ShiftClock(pid int, by time.Duration) (restore func() error, err error) {
 	if runtime.GOARCH != "amd64" {
 		return nil, errors.New("clocks can be shifted only on amd64: choose other kinds of faults")
@@ -28,23 +28,24 @@ func ShiftClock(pid int, by time.Duration) (restore func() error, err error) {
 	start, vdso, err := readVDSO(pid, memory)
 	var entry int64
 	if err == nil {
-		entry, err = symbol(vdso, "__vdso_clock_gettime")
+		entry, err = symbolOffset(vdso, "__vdso_clock_gettime")
 	}
 	if err != nil {
 		return nil, errors.Join(err, memory.Close())
 	}
-	code := shiftedClock(by)
-	spare := int64(len(vdso) - len(code)) // the end of the mapping is padding, or headers that only linkers read
+	code := shiftedClockCode(by)
+	spare := int64(len(vdso) - len(code)) // The mapping ends in padding, or in headers that only linkers read.
 	jump := binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(spare-entry-5))
 	restore = func() error {
-		_ = patch(pid, memory, start+entry, vdso[entry:entry+5]) // it fails if the process has ended
+		_ = patchMemory(pid, memory, start+entry, vdso[entry:entry+5]) // This fails if the process has exited.
 		return memory.Close()
 	}
-	return restore, errors.Join(patch(pid, memory, start+spare, code), patch(pid, memory, start+entry, jump))
+	return restore, errors.Join(patchMemory(pid, memory, start+spare, code), patchMemory(pid, memory, start+entry, jump))
 }
 
-// shiftedClock returns the machine code of a clock_gettime that asks the kernel, and adds to CLOCK_REALTIME.
-func shiftedClock(by time.Duration) []byte {
+// shiftedClockCode returns the machine code of a clock_gettime that makes the system call, and adds an offset to
+// CLOCK_REALTIME.
+func shiftedClockCode(by time.Duration) []byte {
 	return slices.Concat(
 		[]byte{0xb8, 228, 0, 0, 0}, // mov eax, SYS_clock_gettime
 		[]byte{0x0f, 0x05},         // syscall
@@ -55,8 +56,8 @@ func shiftedClock(by time.Duration) []byte {
 	)
 }
 
-// patch writes to the memory of a process while none of its threads runs.
-func patch(pid int, memory *os.File, at int64, code []byte) error {
+// patchMemory suspends a process, writes code to its memory, and resumes it.
+func patchMemory(pid int, memory *os.File, at int64, code []byte) error {
 	if _, err := memory.ReadAt(make([]byte, 1), at); err != nil {
 		return err
 	}
@@ -84,8 +85,8 @@ func readVDSO(pid int, memory *os.File) (start int64, content []byte, err error)
 	return 0, nil, fmt.Errorf("process %d has no vDSO", pid)
 }
 
-// symbol returns the offset of a function in the vDSO.
-func symbol(vdso []byte, name string) (int64, error) {
+// symbolOffset returns the offset of a function in the vDSO.
+func symbolOffset(vdso []byte, name string) (int64, error) {
 	f, err := elf.NewFile(bytes.NewReader(vdso))
 	if err != nil {
 		return 0, fmt.Errorf("reading the vDSO: %w", err)

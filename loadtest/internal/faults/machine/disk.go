@@ -20,32 +20,32 @@ const diskSize = "256M"
 
 // Disk is a mount point with an ext4 file system on a loop device.
 type Disk struct {
-	// Dir is the mount point as the processes of hosts see it. This process uses Path.
+	// Dir is the mount point as seen by processes that run on a Host. The test process must use Path instead.
 	Dir string
 
 	m     *Machine
 	image Image
 }
 
-// Image is the content of a disk.
+// Image is the path of a file that holds the contents of a disk.
 type Image string
 
 // NewDisk returns an empty disk.
 func (m *Machine) NewDisk() (*Disk, error) {
-	d := &Disk{m: m, Dir: filepath.Join(m.disks, m.name("disk"))}
+	d := &Disk{m: m, Dir: filepath.Join(m.diskDir, m.uniqueName("disk"))}
 	if err := os.Mkdir(d.Path(), 0o700); err != nil {
 		return nil, err
 	}
 	return d, d.format()
 }
 
-// Path returns the path by which this process reaches a file on the disk.
+// Path returns the path at which the test process can access a file on the disk.
 func (d *Disk) Path(elements ...string) string {
 	return filepath.Join(append([]string{d.m.root, d.Dir}, elements...)...)
 }
 
 func (d *Disk) format() error {
-	image := filepath.Join(d.m.disks, d.m.name("image"))
+	image := filepath.Join(d.m.diskDir, d.m.uniqueName("image"))
 	if err := d.m.run("mkfs.ext4", "-q", "-b", "4096", "-m", "0", "-N", "512", image, diskSize); err != nil {
 		return err
 	}
@@ -59,8 +59,8 @@ func (d *Disk) mount(image Image) error {
 
 func (d *Disk) unmount() error { return retry(func() error { return d.m.run("umount", d.Dir) }) }
 
-// retry repeats a step for a while. A child that this process forks holds its open files until it has called exec, and
-// the kernel releases loop devices in the background.
+// retry repeats a step with backoff until it succeeds, for a few seconds. Disks can be busy for a moment: a forked
+// child holds this process's open files until it calls exec, and the kernel releases loop devices in the background.
 func retry(step func() error) (err error) {
 	for pause := 10 * time.Millisecond; pause < 5*time.Second; pause *= 2 {
 		if err = step(); err == nil {
@@ -71,7 +71,7 @@ func retry(step func() error) (err error) {
 	return err
 }
 
-// Close discards the disk. Like all methods that unmount it, it must be called while no process uses the disk.
+// Close discards the disk. No process may be using the disk, as for all methods that unmount it.
 func (d *Disk) Close() error { return errors.Join(d.unmount(), os.Remove(d.m.root+string(d.image))) }
 
 // Wipe replaces the disk by an empty one.
@@ -79,26 +79,26 @@ func (d *Disk) Wipe() error {
 	if err := errors.Join(d.Close(), d.format()); err != nil {
 		return err
 	}
-	if entries, err := os.ReadDir(d.Path()); err != nil || len(entries) != 1 { // lost+found
+	if entries, err := os.ReadDir(d.Path()); err != nil || len(entries) != 1 { // An empty disk has only lost+found.
 		return fmt.Errorf("the wiped disk has %d files (%v)", len(entries), err)
 	}
 	return nil
 }
 
 // Remount unmounts the disk and mounts it again, which ends the effects of Abort and Shutdown.
-func (d *Disk) Remount() error { return errors.Join(d.unmount(), d.mount(d.image), d.write()) }
+func (d *Disk) Remount() error { return errors.Join(d.unmount(), d.mount(d.image), d.tryWrite()) }
 
-// Copy returns the present content, as a snapshot of a volume in use does.
+// Copy returns an image of the disk's current contents, like a snapshot of a volume in use.
 func (d *Disk) Copy() (Image, error) {
 	thaw, err := d.Freeze()
 	if err != nil {
 		return "", err
 	}
-	to := filepath.Join(d.m.disks, d.m.name("image"))
+	to := filepath.Join(d.m.diskDir, d.m.uniqueName("image"))
 	return Image(to), errors.Join(d.m.run("cp", "--sparse=always", string(d.image), to), thaw())
 }
 
-// Restore replaces the content by a copy.
+// Restore replaces the disk's contents with an image from Copy.
 func (d *Disk) Restore(from Image) error { return errors.Join(d.Close(), d.mount(from)) }
 
 // Swap exchanges the contents of two disks.
@@ -107,8 +107,8 @@ func (d *Disk) Swap(other *Disk) error {
 	return errors.Join(d.unmount(), other.unmount(), d.mount(theirs), other.mount(mine))
 }
 
-// write writes a block to a new file, syncs it, and removes the file.
-func (d *Disk) write() error {
+// tryWrite writes a block to a new file, syncs it, and removes the file.
+func (d *Disk) tryWrite() error {
 	f, err := os.CreateTemp(d.Path(), "probe")
 	if err != nil {
 		return err
@@ -117,9 +117,9 @@ func (d *Disk) write() error {
 	return errors.Join(err, f.Sync(), f.Close(), os.Remove(f.Name()))
 }
 
-// expect returns an error unless a write fails for one of the reasons.
-func (d *Disk) expect(reasons ...syscall.Errno) error {
-	err := d.write()
+// expectWriteError returns an error unless a write to the disk fails with one of the given errnos.
+func (d *Disk) expectWriteError(reasons ...syscall.Errno) error {
+	err := d.tryWrite()
 	for _, reason := range reasons {
 		if errors.Is(err, reason) {
 			return nil
@@ -128,7 +128,7 @@ func (d *Disk) expect(reasons ...syscall.Errno) error {
 	return fmt.Errorf("a write to the disk gives %v, want %v", err, reasons)
 }
 
-// Fill takes all free space until free is called.
+// Fill occupies all free space on the disk until free is called.
 func (d *Disk) Fill() (free func() error, err error) {
 	f, err := os.Create(d.Path("ballast"))
 	if err != nil {
@@ -144,21 +144,22 @@ func (d *Disk) Fill() (free func() error, err error) {
 				step /= 2
 			}
 		}
-		return d.expect(unix.ENOSPC)
+		return d.expectWriteError(unix.ENOSPC)
 	})
 	return free, errors.Join(err, f.Close())
 }
 
 // Abort makes the file system read-only, as ext4 does after an error.
 func (d *Disk) Abort() error {
-	err := d.m.within(d.m.router, func() error { return unix.Mount("", d.Dir, "", unix.MS_REMOUNT, "abort") })
-	if failure := d.expect(unix.EROFS); failure != nil { // some kernels fail the remount that has aborted
+	err := d.m.inNamespaces(d.m.router, func() error { return unix.Mount("", d.Dir, "", unix.MS_REMOUNT, "abort") })
+	// Some kernels fail the remount even though the abort has worked.
+	if failure := d.expectWriteError(unix.EROFS); failure != nil {
 		return errors.Join(err, failure)
 	}
 	return nil
 }
 
-// Shutdown fails all further access to the disk, and discards what was not synced. It is what a power cut does to it.
+// Shutdown simulates a power failure. It discards unsynced data, and makes all further access to the disk fail.
 func (d *Disk) Shutdown() error {
 	const shutdown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 	f, err := os.Open(d.Path())
@@ -166,16 +167,16 @@ func (d *Disk) Shutdown() error {
 		return err
 	}
 	return errors.Join(unix.IoctlSetPointerInt(int(f.Fd()), shutdown, withoutFlush), f.Close(),
-		d.expect(unix.EIO, unix.EROFS))
+		d.expectWriteError(unix.EIO, unix.EROFS))
 }
 
-// freezer thaws the disk when its input ends. A frozen disk would outlive this process, and so would all that write
-// to it.
-const freezer = `fsfreeze --freeze "$0" || exit; echo frozen; read _; exec fsfreeze --unfreeze "$0"`
+// freezeScript freezes a disk, and thaws it when stdin is closed. Otherwise, if this process died, the frozen disk and
+// all processes blocked on it would stay around.
+const freezeScript = `fsfreeze --freeze "$0" || exit; echo frozen; read _; exec fsfreeze --unfreeze "$0"`
 
 // Freeze blocks all writes until thaw is called.
 func (d *Disk) Freeze() (thaw func() error, err error) {
-	cmd := exec.Command("sh", "-c", freezer, d.Dir)
+	cmd := exec.Command("sh", "-c", freezeScript, d.Dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	var in io.WriteCloser
 	var out io.Reader
@@ -183,7 +184,7 @@ func (d *Disk) Freeze() (thaw func() error, err error) {
 		out, err = cmd.StdoutPipe()
 	}
 	if err == nil {
-		err = d.m.within(d.m.router, cmd.Start)
+		err = d.m.inNamespaces(d.m.router, cmd.Start)
 	}
 	if err != nil {
 		return nil, err
@@ -192,7 +193,7 @@ func (d *Disk) Freeze() (thaw func() error, err error) {
 		return nil, fmt.Errorf("freezing a disk: %w", errors.Join(err, cmd.Wait()))
 	}
 	written := make(chan error, 1)
-	go func() { written <- d.write() }()
+	go func() { written <- d.tryWrite() }()
 	select {
 	case err := <-written:
 		return nil, errors.Join(fmt.Errorf("a write to a frozen disk has returned (%v)", err), in.Close(), cmd.Wait())

@@ -64,8 +64,8 @@ func (h *Host) Close() error {
 	return errors.Join(h.m.router.Do(func() error { return link.Remove(h.veth) }), h.network.Close())
 }
 
-// At returns the host's address with a port.
-func (h *Host) At(port uint16) string { return netip.AddrPortFrom(h.IP, port).String() }
+// Addr returns the host's IP address and the given port as "IP:port".
+func (h *Host) Addr(port uint16) string { return netip.AddrPortFrom(h.IP, port).String() }
 
 // Dial opens a connection from the host to an IP address and port.
 func (h *Host) Dial(ctx context.Context, network, address string) (c net.Conn, err error) {
@@ -91,28 +91,29 @@ func (h *Host) Listen() (l net.Listener, port uint16, err error) {
 // Flow selects the packets from one address to another.
 type Flow struct {
 	From, To netip.Addr
-	Port     uint16 // destination port, 0 = any
-	Reply    bool   // Port is the source port
+	Port     uint16 // the destination port; 0 means any port
+	Reply    bool   // Port is the source port instead
 }
 
-// Both returns the flows in both directions of the connections from one host to a port of another.
-func Both(from, to *Host, port uint16) []Flow {
+// ConnectionFlows returns the two flows, one for each direction, of the connections from one host to a port of another
+// host.
+func ConnectionFlows(from, to *Host, port uint16) []Flow {
 	return []Flow{{From: from.IP, To: to.IP, Port: port}, {From: to.IP, To: from.IP, Port: port, Reply: true}}
 }
 
-// Treatment is what the router does with the packets of a flow.
-type Treatment []expr.Any
+// Action is what the router does with the packets of a flow.
+type Action []expr.Any
 
 var (
 	// Drop discards all packets.
-	Drop = Treatment{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
+	Drop = Action{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
 	// Reset answers each packet with a TCP reset.
-	Reset = Treatment{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
+	Reset = Action{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
 )
 
-// Lose discards a share of the packets at random.
-func Lose(percent int) Treatment {
-	return append(Treatment{&expr.Meta{Key: expr.MetaKeyPRANDOM, Register: 1},
+// DropPercent returns an action that discards the given percentage of packets at random.
+func DropPercent(percent int) Action {
+	return append(Action{&expr.Meta{Key: expr.MetaKeyPRANDOM, Register: 1},
 		&expr.Cmp{Op: expr.CmpOpLt, Register: 1, Data: []byte{byte(percent * 256 / 100)}}}, Drop...)
 }
 
@@ -127,14 +128,14 @@ func (m *Machine) nftables() *nftables.Conn {
 	return &nftables.Conn{NetNS: int(m.router.File().Fd())}
 }
 
-// Filter treats the packets of flows until Remove.
-func (m *Machine) Filter(how Treatment, flows ...Flow) (*Filter, error) {
+// Filter applies an action to the packets of the given flows, until the returned filter is removed.
+func (m *Machine) Filter(how Action, flows ...Flow) (*Filter, error) {
 	c := m.nftables()
-	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: m.name("fault")})
+	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: m.uniqueName("fault")})
 	chain := c.AddChain(&nftables.Chain{Name: "forward", Table: table, Type: nftables.ChainTypeFilter,
 		Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter})
 	for _, f := range flows {
-		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: append(f.match(), how...)})
+		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: append(f.matchExprs(), how...)})
 	}
 	if err := c.Flush(); err != nil {
 		return nil, fmt.Errorf("adding a filter: %w", err)
@@ -142,7 +143,7 @@ func (m *Machine) Filter(how Treatment, flows ...Flow) (*Filter, error) {
 	return &Filter{m: m, chain: chain}, nil
 }
 
-func (f Flow) match() []expr.Any {
+func (f Flow) matchExprs() []expr.Any {
 	equal := func(base expr.PayloadBase, offset uint32, want []byte) []expr.Any {
 		return []expr.Any{&expr.Payload{DestRegister: 1, Base: base, Offset: offset, Len: uint32(len(want))},
 			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: want}}
@@ -184,8 +185,9 @@ func (f *Filter) Remove() error {
 	return c.Flush()
 }
 
-// CheckSilent returns an error unless an attempt to connect from the host to an address gets no answer at all.
-func (h *Host) CheckSilent(address string) error {
+// CheckUnreachable returns an error unless a connection attempt from the host to an address times out without any
+// reply.
+func (h *Host) CheckUnreachable(address string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	c, err := h.Dial(ctx, "tcp", address)

@@ -24,18 +24,18 @@ const restartPause = 500 * time.Millisecond
 // Process is a program on a host. Between Start and Stop, it is restarted whenever it exits.
 type Process struct {
 	Host *Host
-	Args []string // the program's absolute path, and its arguments; change them only while it is stopped
+	Args []string // the program's absolute path and its arguments; change only while the process is stopped
 	Env  []string
-	Log  string // file to which its output is appended
-	// Watched makes the program's calls of fsync pass the function of OnSync.
-	Watched bool
+	Log  string // the file that the program's output is appended to
+	// InterceptSyncs routes the program's fsync calls through the hook set with OnSync.
+	InterceptSyncs bool
 
 	hook  atomic.Pointer[SyncHook]
 	exits atomic.Int64
 
 	mu      sync.Mutex
 	running *os.Process   // nil between two runs
-	stop    chan struct{} // closed by Stop; nil while it is stopped
+	stop    chan struct{} // closed by Stop; nil while the process is stopped
 	stopped chan struct{}
 }
 
@@ -58,7 +58,7 @@ func (p *Process) Start() error {
 	go func() {
 		defer close(stopped)
 		for {
-			report(p.Host.m.within(p.Host.network, func() error { return p.once(stop, report) }))
+			report(p.Host.m.inNamespaces(p.Host.network, func() error { return p.runOnce(stop, report) }))
 			select {
 			case <-stop:
 				return
@@ -70,21 +70,22 @@ func (p *Process) Start() error {
 	return <-started
 }
 
-// once runs the program on the calling thread, which must live as long: the program is killed when the thread ends.
-func (p *Process) once(stop <-chan struct{}, started func(error)) error {
+// runOnce runs the program until it exits. The calling thread must outlive the program, because the program is killed
+// when that thread ends.
+func (p *Process) runOnce(stop <-chan struct{}, started func(error)) error {
 	log, err := os.OpenFile(p.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = log.Close() }()
-	if p.Watched {
-		end, err := watchSyncs(&p.hook)
+	if p.InterceptSyncs {
+		end, err := interceptSyncs(&p.hook)
 		if err != nil {
 			return err
 		}
 		defer end()
 	}
-	cmd := command(context.Background(), p.Args)
+	cmd := isolatedCommand(context.Background(), p.Args)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Env, p.Env...), log, log
 	if err := p.launch(cmd, stop); err != nil {
 		return err
@@ -111,15 +112,17 @@ func (p *Process) launch(cmd *exec.Cmd, stop <-chan struct{}) error {
 	return err
 }
 
-// command returns a command that has none of the harness's settings, and gets no signal from its terminal.
-func command(ctx context.Context, args []string) *exec.Cmd {
+// isolatedCommand returns a command that inherits only PATH from the environment, and gets no signals from the
+// terminal.
+func isolatedCommand(ctx context.Context, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	return cmd
 }
 
-// Stop sends a signal, and returns a channel that is closed when the program has ended. It is not restarted.
+// Stop sends a signal to the program, and disables restarts. The returned channel is closed when the program has
+// exited.
 func (p *Process) Stop(signal syscall.Signal) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,15 +153,15 @@ func (p *Process) PID() int {
 	return p.running.Pid
 }
 
-// Exits returns how often the program has ended without Stop.
+// Exits returns how many times the program has exited without a call to Stop.
 func (p *Process) Exits() int { return int(p.exits.Load()) }
 
-// Child returns the ID of the program's child process, 0 if there is none.
-func (p *Process) Child() int {
+// ChildPID returns the ID of the program's child process, 0 if there is none.
+func (p *Process) ChildPID() int {
 	lists, _ := filepath.Glob("/proc/[1-9]*/stat") // the pattern is valid
 	parent := strconv.Itoa(p.PID())
 	for _, file := range lists {
-		if fields := stat(file); parent != "0" && len(fields) > 1 && fields[1] == parent && fields[0] != "Z" {
+		if fields := readProcStat(file); parent != "0" && len(fields) > 1 && fields[1] == parent && fields[0] != "Z" {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 			return pid
 		}
@@ -166,21 +169,22 @@ func (p *Process) Child() int {
 	return 0
 }
 
-// stat returns the fields of a file /proc/PID/stat that follow the name: the state, the parent, and others.
-func stat(file string) []string {
+// readProcStat returns the fields of a /proc/PID/stat file that follow the process name, starting with the state and
+// the parent's PID.
+func readProcStat(file string) []string {
 	text, _ := os.ReadFile(file)
 	return strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 }
 
-// Runs reports whether a process exists and has not ended.
-func Runs(pid int) bool {
-	fields := stat(fmt.Sprintf("/proc/%d/stat", pid))
+// IsRunning reports whether a process exists and has not ended.
+func IsRunning(pid int) bool {
+	fields := readProcStat(fmt.Sprintf("/proc/%d/stat", pid))
 	return len(fields) > 0 && fields[0] != "Z"
 }
 
 // Signal sends a signal to one process.
 func Signal(pid int, signal syscall.Signal) error {
-	if pid <= 0 { // these numbers stand for groups of processes
+	if pid <= 0 { // kill(2) would treat this PID as a group of processes.
 		return errors.New("the process does not run")
 	}
 	return syscall.Kill(pid, signal)
@@ -198,18 +202,18 @@ func Suspend(pid int) (resume func() error, err error) {
 		return nil
 	}
 	return resume, retry(func() error {
-		if fields := stat(fmt.Sprintf("/proc/%d/stat", pid)); len(fields) == 0 || fields[0] != "T" {
+		if fields := readProcStat(fmt.Sprintf("/proc/%d/stat", pid)); len(fields) == 0 || fields[0] != "T" {
 			return fmt.Errorf("process %d is not stopped", pid)
 		}
 		return nil
 	})
 }
 
-// Run runs a command on the host, and returns what it has printed.
+// Run runs a command on the host, and returns its output.
 func (h *Host) Run(ctx context.Context, args ...string) (stdout, stderr []byte, err error) {
 	var out, messages bytes.Buffer
-	cmd := command(ctx, args)
+	cmd := isolatedCommand(ctx, args)
 	cmd.Stdout, cmd.Stderr = &out, &messages
-	err = h.m.within(h.network, cmd.Run)
+	err = h.m.inNamespaces(h.network, cmd.Run)
 	return out.Bytes(), messages.Bytes(), err
 }

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SyncHook is called while a process waits in fsync or fdatasync, with the file's path as the process sees it. The call
-// fails with the returned error, or takes place if that is 0.
+// SyncHook is called while a process is blocked in fsync or fdatasync, with the file's path as that process sees it.
+// The system call fails with the returned errno, or proceeds if the errno is 0.
 type SyncHook func(path string) syscall.Errno
 
-// OnSync sets the hook of a process that is Watched; nil removes it.
+// OnSync sets the hook for a process that has InterceptSyncs set. A nil hook removes the current hook.
 func (p *Process) OnSync(hook SyncHook) {
 	if hook == nil {
 		p.hook.Store(nil)
@@ -26,27 +26,27 @@ func (p *Process) OnSync(hook SyncHook) {
 	p.hook.Store(&hook)
 }
 
-// notification is struct seccomp_notif of seccomp_unotify(2).
-type notification struct {
+// seccompNotification is struct seccomp_notif of seccomp_unotify(2).
+type seccompNotification struct {
 	id         uint64
 	pid, flags uint32
-	_          [2]uint64 // the number of the call, the architecture and the instruction pointer
+	_          [2]uint64 // the system call number, the architecture and the instruction pointer
 	args       [6]uint64
 }
 
-// response is struct seccomp_notif_resp.
-type response struct {
+// seccompResponse is struct seccomp_notif_resp.
+type seccompResponse struct {
 	id    uint64
 	_     int64
 	errno int32
 	flags uint32
 }
 
-// watchSyncs makes the children of the calling thread wait for the hook in each fsync, until end is called.
-func watchSyncs(hook *atomic.Pointer[SyncHook]) (end func(), err error) {
+// interceptSyncs makes each fsync in a child of the calling thread wait for the hook, until end is called.
+func interceptSyncs(hook *atomic.Pointer[SyncHook]) (end func(), err error) {
 	const equal = unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K
 	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the call
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // load the system call number
 		{Code: equal, K: unix.SYS_FSYNC, Jt: 2},
 		{Code: equal, K: unix.SYS_FDATASYNC, Jt: 1},
 		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
@@ -70,28 +70,28 @@ func answerSyncs(fd uintptr, hook *atomic.Pointer[SyncHook], ended *atomic.Bool)
 		if _, err := unix.Poll(ready, 1000); err != nil || ready[0].Revents&unix.POLLIN == 0 {
 			continue
 		}
-		var n notification
+		var n seccompNotification
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n)))
-		if errno != 0 { // a signal has interrupted the call, which is then repeated
+		if errno != 0 { // A signal has interrupted the system call, which will be restarted.
 			continue
 		}
 		if h := hook.Load(); h == nil {
-			answer(fd, n.id, 0)
+			sendSeccompResponse(fd, n.id, 0)
 		} else {
 			path, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", n.pid, n.args[0]))
-			hooks.Go(func() { answer(fd, n.id, (*h)(path)) })
+			hooks.Go(func() { sendSeccompResponse(fd, n.id, (*h)(path)) })
 		}
 	}
 	hooks.Wait()
 	_ = unix.Close(int(fd))
 }
 
-func answer(fd uintptr, id uint64, errno syscall.Errno) {
-	r := response{id: id, errno: -int32(errno)}
+func sendSeccompResponse(fd uintptr, id uint64, errno syscall.Errno) {
+	r := seccompResponse{id: id, errno: -int32(errno)}
 	if errno == 0 {
 		r.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
 	}
-	for { // it fails if the process no longer waits
+	for { // Retry only on EINTR. The ioctl also fails if the process is no longer waiting.
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, fd, unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&r)))
 		if errno != unix.EINTR {
 			return

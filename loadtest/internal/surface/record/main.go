@@ -1,5 +1,5 @@
-// Command record writes the lists of what a commit offers. Run it in the root of the repository, with the tag or the
-// commit of a release.
+// Command record saves the user-visible interface of a release for package surface. Run it in the root of the
+// repository, with the release's tag or commit.
 package main
 
 import (
@@ -58,8 +58,9 @@ var (
 	wordLiteral = regexp.MustCompile(`"([a-z-]+)"`)
 )
 
-// possibleRoutes returns routes for the paths in the Go files below dir. Where the source appends something to a
-// directory, every word of the source is possible. The replica tells which of them exist.
+// possibleRoutes guesses HTTP routes from the path literals in the Go files below dir. If the source appends to a path
+// that ends in a slash, every one-word string literal is tried as the suffix. surface.Read later asks a replica which
+// routes exist.
 func possibleRoutes(dir string) ([]string, error) {
 	var source strings.Builder
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

@@ -20,10 +20,10 @@ import (
 
 var resource = schema.GroupVersionResource{Group: "externaldns.k8s.io", Version: "v1alpha1", Resource: "dnsendpoints"}
 
-// Client reaches Fleetgate's DNSEndpoints in one namespace. Its writes obey kubeclient.WithFence.
+// Client reads and writes Fleetgate's DNSEndpoints in one namespace. Its writes obey kubeclient.WithFence.
 type Client struct{ objects dynamic.ResourceInterface }
 
-// NewClient returns a Client, and does not connect yet.
+// NewClient returns a Client. It does not connect yet.
 func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
 	client, err := dynamic.NewForConfig(kubeclient.Prepare(to.Connect, to.Replica))
 	if err != nil {
@@ -32,7 +32,7 @@ func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
 	return &Client{client.Resource(resource).Namespace(namespace)}, nil
 }
 
-// Write creates or replaces the object of a hostname, or deletes it if o is nil.
+// Write creates or replaces the DNSEndpoint of a hostname, or deletes it if o is nil.
 func (c *Client) Write(ctx context.Context, hostname string, o *Object) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -51,15 +51,17 @@ func (c *Client) Write(ctx context.Context, hostname string, o *Object) error {
 	return withRemedy(err)
 }
 
-// An Observer receives objects by their names, with nil for a deleted one. If all is set, there are no others.
+// An Observer receives DNSEndpoints by name. A nil value means that the object was deleted. If all is true, the map is
+// a complete list.
 type Observer func(objects map[string]*Object, all bool)
 
-// Follow passes on all objects and then each change, until ctx ends. report receives the outcome of each request.
+// Follow passes all DNSEndpoints to observe, and then each change, until ctx is done. report receives the outcome of
+// each API request.
 func (c *Client) Follow(ctx context.Context, observe Observer, report func(error)) {
 	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.objects.List(ctx, o) }
 	kubeclient.Reflect(ctx, resource.Resource, kubeclient.ListWatch(kubeclient.NewBudget(0, 0).Reserve(),
 		func(o *metav1.ListOptions) { o.LabelSelector = label + "=true" }, func(err error) { report(withRemedy(err)) },
-		list, c.objects.Watch), relay(observe))
+		list, c.objects.Watch), observerStore(observe))
 }
 
 func withRemedy(err error) error {
@@ -72,10 +74,10 @@ func withRemedy(err error) error {
 	return err
 }
 
-// relay is a cache.ReflectorStore that keeps nothing.
-type relay Observer
+// observerStore is a cache.ReflectorStore that forwards every change to an Observer, and stores nothing.
+type observerStore Observer
 
-func (r relay) pass(list []any, all bool, read func(*unstructured.Unstructured) *Object) error {
+func (r observerStore) notify(list []any, all bool, read func(*unstructured.Unstructured) *Object) error {
 	out := make(map[string]*Object, len(list))
 	for _, o := range list {
 		if u, ok := o.(*unstructured.Unstructured); ok {
@@ -87,18 +89,18 @@ func (r relay) pass(list []any, all bool, read func(*unstructured.Unstructured) 
 }
 
 // Add implements cache.ReflectorStore.
-func (r relay) Add(o any) error { return r.pass([]any{o}, false, decode) }
+func (r observerStore) Add(o any) error { return r.notify([]any{o}, false, decode) }
 
 // Update implements cache.ReflectorStore.
-func (r relay) Update(o any) error { return r.Add(o) }
+func (r observerStore) Update(o any) error { return r.Add(o) }
 
 // Delete implements cache.ReflectorStore.
-func (r relay) Delete(o any) error {
-	return r.pass([]any{o}, false, func(*unstructured.Unstructured) *Object { return nil })
+func (r observerStore) Delete(o any) error {
+	return r.notify([]any{o}, false, func(*unstructured.Unstructured) *Object { return nil })
 }
 
 // Replace implements cache.ReflectorStore.
-func (r relay) Replace(list []any, _ string) error { return r.pass(list, true, decode) }
+func (r observerStore) Replace(list []any, _ string) error { return r.notify(list, true, decode) }
 
 // Resync implements cache.ReflectorStore.
-func (relay) Resync() error { return nil }
+func (observerStore) Resync() error { return nil }

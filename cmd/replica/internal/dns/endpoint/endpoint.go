@@ -23,7 +23,7 @@ const (
 // Object is the DNSEndpoint of one hostname.
 type Object struct {
 	Hostname string
-	// Gateways has the addresses in Records by the name of their fleet. It is all that a leader leaves to the next.
+	// Gateways groups the addresses in Records by fleet name. It is the only state that a new leader inherits.
 	Gateways map[string][]string
 	Records  []Record
 	Read     bool // Read means that external-dns has seen this generation.
@@ -45,8 +45,8 @@ type Property struct {
 	Value string `json:"value"`
 }
 
-// Name returns a valid name of at most 63 characters for the object of a hostname. External-dns repeats it in a TXT
-// record, whose strings end at 255.
+// Name returns a valid name of at most 63 characters for the DNSEndpoint of a hostname. External-dns repeats the name
+// in a TXT record, whose strings are limited to 255 characters.
 func Name(hostname string) string {
 	readable, sum := strings.Replace(hostname, "*", "wildcard", 1), sha256.Sum256([]byte(hostname))
 	return fmt.Sprintf("%s-%x", strings.TrimRight(readable[:min(len(readable), 42)], ".-"), sum[:10])
@@ -73,7 +73,8 @@ func encode(o *Object) ([]byte, error) {
 	return json.Marshal(m)
 }
 
-// decode leaves out what it cannot read. The object then differs from the desired one, and is written again.
+// decode converts a DNSEndpoint, and skips fields that it cannot parse. The result then differs from the desired
+// object, so the DNSEndpoint is rewritten.
 func decode(u *unstructured.Unstructured) *Object {
 	observed, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
 	annotations := u.GetAnnotations()

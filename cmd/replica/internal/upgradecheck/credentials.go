@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"encoding/json"
@@ -7,9 +7,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hasUnusableCredential reports whether an AccessPolicy with passwords or API keys is closed because of a Secret. The
-// records of these levels do not tell whether the cause is one entry or the whole Secret, so it names both.
-func hasUnusableCredential(_ stored, _ record.Key, value any) bool {
+// hasUnusableCredential reports whether an AccessPolicy with passwords or API keys fails closed because of a Secret. At
+// older format levels, records do not say whether one entry or the whole Secret is unusable, so it reports both cases.
+func hasUnusableCredential(_ recordSource, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	unusable := func(q record.Problem) bool { return q.Reason == "InvalidDataRef" }
 	if !ok || p.Object.Kind != record.AccessPolicy || !slices.ContainsFunc(p.Problems, unusable) {

@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"bytes"
@@ -18,36 +18,36 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// copiedTest is a test of the response headers that an ExternalAuth filter of the protocol HTTP names.
-type copiedTest func(names []string) bool
+// headerPredicate tests the allowedResponseHeaders of an ExternalAuth filter that uses the HTTP protocol.
+type headerPredicate func(names []string) bool
 
-func namesNone(names []string) bool { return len(names) == 0 }
+func listsNoHeaders(names []string) bool { return len(names) == 0 }
 
-func namesControlHeader(names []string) bool { return translate.CheckCopiedHeaders(names) != nil }
+func listsControlHeader(names []string) bool { return translate.CheckCopiedHeaders(names) != nil }
 
-// inObject reports whether an object has a filter that passes the test.
-func (test copiedTest) inObject(_ stored, _ record.Key, value any) bool {
+// matchesObject reports whether an object has an ExternalAuth filter that satisfies the predicate.
+func (test headerPredicate) matchesObject(_ recordSource, _ record.Key, value any) bool {
 	r, ok := value.(*record.Route)
 	if !ok {
-		return slices.ContainsFunc(record.AsGateway(value).Listeners, test.inListener)
+		return slices.ContainsFunc(record.AsGateway(value).Listeners, test.matchesListener)
 	}
-	if r.Spec != nil { // it also shows the filters whose server is missing at the moment
-		return test.inSpec(r.Spec)
+	if r.Spec != nil { // Prefer the spec, which also has the filters whose server is currently missing.
+		return test.matchesSpec(r.Spec)
 	}
 	return slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
 		return slices.ContainsFunc(rule.Matches, func(m record.Match) bool {
-			return test.inConfig(m.Bytes, &routev3.Route{})
+			return test.matchesConfig(m.Bytes, &routev3.Route{})
 		})
 	})
 }
 
-func (test copiedTest) inListener(l record.Listener) bool {
+func (test headerPredicate) matchesListener(l record.Listener) bool {
 	return l.Filters != nil && slices.ContainsFunc(l.Filters.Run, func(f record.Filter) bool {
-		return test.inConfig(f.Config, &anypb.Any{})
+		return test.matchesConfig(f.Config, &anypb.Any{})
 	})
 }
 
-func (test copiedTest) inSpec(text []byte) bool {
+func (test headerPredicate) matchesSpec(text []byte) bool {
 	var spec gatewayv1.HTTPRouteSpec
 	if !bytes.Contains(text, []byte(`"externalAuth"`)) || json.Unmarshal(text, &spec) != nil {
 		return false
@@ -66,13 +66,13 @@ func (test copiedTest) inSpec(text []byte) bool {
 	})
 }
 
-// inConfig is like inObject, for a marshalled Envoy message. Headers that a filter names are matched exactly there, and
-// a filter that names none has an expression.
-func (test copiedTest) inConfig(config []byte, into proto.Message) (found bool) {
+// matchesConfig is like matchesObject, for a marshalled Envoy message. In the message, each listed header is an exact
+// matcher. A filter that lists no headers has a regular expression instead.
+func (test headerPredicate) matchesConfig(config []byte, into proto.Message) (found bool) {
 	if !bytes.Contains(config, []byte("ext_authz")) || proto.Unmarshal(config, into) != nil {
 		return false
 	}
-	_ = protorange.Range(into.ProtoReflect(), func(p protopath.Values) error { // it also unpacks each Any
+	_ = protorange.Range(into.ProtoReflect(), func(p protopath.Values) error { // Range also unpacks each Any.
 		m, _ := p.Index(-1).Value.Interface().(interface{ Interface() proto.Message })
 		if m == nil {
 			return nil

@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"slices"
@@ -9,15 +9,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// foreseen returns the function of a row for a change of assembly's own rules.
-func foreseen(affects func(assemble.Foreseen) bool) func(stored, record.Key, any) bool {
-	return func(all stored, k record.Key, _ any) bool {
+// byPrediction returns a change.affects function for a rule change in package assemble. It applies affects to that
+// package's prediction for the object.
+func byPrediction(affects func(assemble.Foreseen) bool) func(recordSource, record.Key, any) bool {
+	return func(all recordSource, k record.Key, _ any) bool {
 		return k.Kind != record.KindPolicy && affects(all.assembled.Foresee(k))
 	}
 }
 
-// namesAbsentSection reports whether an AccessPolicy names a section that its route or ListenerSet lacks.
-func namesAbsentSection(all stored, k record.Key, value any) bool {
+// targetsMissingSection reports whether an AccessPolicy targets a section that the route or ListenerSet does not have.
+func targetsMissingSection(all recordSource, k record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	return ok && p.Object.Kind == record.AccessPolicy && slices.ContainsFunc(p.Targets, func(t record.Target) bool {
 		if t.Kind == "Gateway" || t.Section == "" || t.Problem == nil {
@@ -25,6 +26,6 @@ func namesAbsentSection(all stored, k record.Key, value any) bool {
 		}
 		target, _ := translate.RecordOf(k.Cluster, event.Event{Kind: t.Kind, Namespace: k.Namespace, Name: t.Name})
 		served, _ := all.assembled.InEffect("", target)
-		return served.Value != nil // The object exists, so its section is what the policy does not find.
+		return served.Value != nil // The target exists, so the problem must be the section.
 	})
 }

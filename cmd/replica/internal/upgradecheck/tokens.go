@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"encoding/json"
@@ -9,12 +9,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const oneMoreStep = " With keys.url, the policy may take one more of a rule's 4 steps: if the rule has none left, " +
+const extraSlotNote = " With keys.url, the policy may take one more of a rule's 4 steps: if the rule has none left, " +
 	"move a policy to the Gateway first."
 
-// checksTokens returns the function of a row for the objects whose AccessPolicies have a field of jwt.
-func checksTokens(field string) func(stored, record.Key, any) bool {
-	return func(_ stored, _ record.Key, value any) bool {
+// hasJWTField returns a change.affects function that selects the objects whose AccessPolicies set the given field of
+// authentication.jwt.
+func hasJWTField(field string) func(recordSource, record.Key, any) bool {
+	return func(_ recordSource, _ record.Key, value any) bool {
 		return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
 				return s.Field == "authentication.jwt."+field
@@ -23,8 +24,9 @@ func checksTokens(field string) func(stored, record.Key, any) bool {
 	}
 }
 
-// readsScheme reports whether an AccessPolicy takes a token from the header Authorization after a prefix.
-func readsScheme(_ stored, _ record.Key, value any) bool {
+// readsAuthScheme reports whether an AccessPolicy reads a JWT from the Authorization header after a prefix such as
+// "Bearer".
+func readsAuthScheme(_ recordSource, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	var spec v1alpha1.AccessPolicySpec
 	if !ok || p.Object.Kind != record.AccessPolicy || json.Unmarshal(p.Spec, &spec) != nil ||
@@ -37,8 +39,9 @@ func readsScheme(_ stored, _ record.Key, value any) bool {
 	})
 }
 
-// hasSession reports whether an object has an AccessPolicy with oidc or forward beside another way to enter.
-func hasSession(_ stored, _ record.Key, value any) bool {
+// mixesSessionAuth reports whether an object has an AccessPolicy that combines OIDC or forward auth with basic auth or
+// JWT.
+func mixesSessionAuth(_ recordSource, _ record.Key, value any) bool {
 	return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 		has := func(field string) bool {
 			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == field })

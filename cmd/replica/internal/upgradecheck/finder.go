@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"fmt"
@@ -13,56 +13,57 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxObjects is the number of objects that are named for one change. The others are only counted.
+// maxObjects limits how many objects are listed for one change. Further objects are only counted.
 const maxObjects = 1000
 
-// rest is how many times as long as a search took its result is reused, so that searches take at most a tenth of a
-// core.
-const rest = 9
+// cacheFactor multiplies the duration of a search to give the time for which its result is cached. Searches therefore
+// use at most a tenth of a core.
+const cacheFactor = 9
 
-// Store is what a Finder needs of a *store.Store.
+// Store is the part of *store.Store that a Finder uses.
 type Store interface {
 	Level() int
 	Get(record.Key) (*store.Record, error)
 	Fleet(name string) (store.Fleet, bool)
 }
 
-// stored gives a row of the table the records of all member clusters.
-type stored struct {
+// recordSource gives a change.affects function access to the records of all member clusters.
+type recordSource struct {
 	Store
 	assembled *assemble.State
 }
 
-// A Finder searches the records of a replica for the objects that the changes of the table affect. Its zero value is
-// ready for use.
+// A Finder searches a replica's records for the objects that the changes in changeTable affect. Its zero value is ready
+// for use.
 type Finder struct {
-	mu    sync.Mutex
-	last  []api.ComingChange
-	level int       // of the group, when last was found
-	until time.Time // when last is too old
+	mu      sync.Mutex
+	cached  []api.ComingChange
+	level   int       // the group's format level when cached was computed
+	expires time.Time // when cached becomes stale
 }
 
-// Find returns the changes above the group's level that affect any object. A search is not cancelled with its request,
-// so that a client that gave up gets the result the next time.
+// Find returns the changes above the group's format level that affect at least one object. A search continues if its
+// request is cancelled, so that a client that timed out gets the result on its next try.
 func (f *Finder) Find(db Store, assembled *assemble.State) ([]api.ComingChange, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	start, level := time.Now(), db.Level()
-	if level == f.level && start.Before(f.until) {
-		return f.last, nil
+	if level == f.level && start.Before(f.expires) {
+		return f.cached, nil
 	}
-	found, err := search(stored{db, assembled}, slices.DeleteFunc(slices.Clone(table), func(c change) bool {
+	found, err := search(recordSource{db, assembled}, slices.DeleteFunc(slices.Clone(changeTable), func(c change) bool {
 		return c.level <= level
 	}))
 	if err != nil {
 		return nil, fmt.Errorf("searching for the objects that the upgrade affects: %w", err)
 	}
-	f.last, f.level, f.until = found, level, time.Now().Add(rest*time.Since(start))
+	f.cached, f.level, f.expires = found, level, time.Now().Add(cacheFactor*time.Since(start))
 	return found, nil
 }
 
-// search reads each record once, in a transaction of its own, so that it never delays the log.
-func search(all stored, rows []change) ([]api.ComingChange, error) {
+// search returns the objects that each change in rows affects. It reads each record once, in a separate transaction, so
+// that it never delays applying the Raft log.
+func search(all recordSource, rows []change) ([]api.ComingChange, error) {
 	found := make([]api.ComingChange, len(rows))
 	if len(rows) == 0 {
 		return found, nil
@@ -76,16 +77,16 @@ func search(all stored, rows []change) ([]api.ComingChange, error) {
 		}
 		for i, row := range rows {
 			if slices.ContainsFunc(versions, func(value any) bool { return row.affects(all, k, value) }) {
-				found[i] = with(found[i], row, k)
+				found[i] = addAffected(found[i], row, k)
 			}
 		}
 	}
 	return slices.DeleteFunc(found, func(c api.ComingChange) bool { return c.Total == 0 }), nil
 }
 
-// with returns a change with one more object.
-func with(c api.ComingChange, row change, k record.Key) api.ComingChange {
-	c.Level, c.What = row.level, row.what
+// addAffected returns c with the object k added.
+func addAffected(c api.ComingChange, row change, k record.Key) api.ComingChange {
+	c.Level, c.What = row.level, row.description
 	c.Total++
 	if len(c.Objects) < maxObjects {
 		kind, namespace, name := translate.ObjectOf(k)
@@ -95,8 +96,9 @@ func with(c api.ComingChange, row change, k record.Key) api.ComingChange {
 	return c
 }
 
-// versions returns the decoded contents of a record that may be served, the newest one first.
-func (s stored) versions(k record.Key) (values []any, _ error) {
+// versions decodes a record's newest content and any earlier content that is being served. The newest content comes
+// first.
+func (s recordSource) versions(k record.Key) (values []any, _ error) {
 	r, err := s.Get(k)
 	if r == nil {
 		return nil, err

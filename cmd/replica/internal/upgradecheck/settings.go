@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"slices"
@@ -10,9 +10,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hasSetting returns the function of a row for the objects that have a field of a TrafficPolicy switched on.
-func hasSetting(field string) func(stored, record.Key, any) bool {
-	return func(_ stored, _ record.Key, value any) bool {
+// hasSetting returns a change.affects function that selects the objects on which a TrafficPolicy enables the given
+// field.
+func hasSetting(field string) func(recordSource, record.Key, any) bool {
+	return func(_ recordSource, _ record.Key, value any) bool {
 		return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
 				return s.Field == field && s.Enabled()
@@ -21,8 +22,9 @@ func hasSetting(field string) func(stored, record.Key, any) bool {
 	}
 }
 
-// checksStream reports whether an object is a TLSRoute or TCPRoute with a backend whose health check is a request.
-func checksStream(all stored, _ record.Key, value any) bool {
+// hasL7CheckOnL4Route reports whether an object is a TLSRoute or TCPRoute with a backend that has an HTTP or gRPC
+// health check.
+func hasL7CheckOnL4Route(all recordSource, _ record.Key, value any) bool {
 	r, ok := value.(*record.Route)
 	if !ok || len(r.Rules) == 0 || r.Object.Kind == "UDPRoute" {
 		return false
@@ -36,21 +38,23 @@ func checksStream(all stored, _ record.Key, value any) bool {
 		if share.Backend == nil {
 			return false
 		}
-		versions, _ := all.versions(*share.Backend) // a record that cannot be read is not served either
+		// Ignore the error: a record that cannot be read is not served either.
+		versions, _ := all.versions(*share.Backend)
 		return len(versions) > 0 && slices.ContainsFunc(record.PoliciesIn(versions[0]), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, asks)
 		})
 	})
 }
 
-// limited returns the function of a row for the routes on which another setting limits a field today.
-func limited(field string) func(stored, record.Key, any) bool {
-	return func(all stored, k record.Key, _ any) bool { return all.assembled.Limits(k, field) }
+// hasLimitedField returns a change.affects function that selects the routes on which another setting currently limits
+// the given field.
+func hasLimitedField(field string) func(recordSource, record.Key, any) bool {
+	return func(all recordSource, k record.Key, _ any) bool { return all.assembled.Limits(k, field) }
 }
 
-// mayIgnoreUpgrades reports whether an object is a Gateway that serves HTTP or admits ListenerSets, and has no policy
-// that allows an upgrade on all its listeners.
-func mayIgnoreUpgrades(all stored, k record.Key, value any) bool {
+// mayIgnoreUpgrades reports whether an object is a Gateway that may serve HTTP, and has no policy that allows an HTTP
+// upgrade on all its listeners.
+func mayIgnoreUpgrades(all recordSource, k record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	if !ok {
 		return false
@@ -59,8 +63,8 @@ func mayIgnoreUpgrades(all stored, k record.Key, value any) bool {
 	return !hasSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll}) && mayServeHTTP(all, k, value)
 }
 
-// mayServeHTTP reports whether an object is a Gateway that serves HTTP or admits ListenerSets.
-func mayServeHTTP(_ stored, _ record.Key, value any) bool {
+// mayServeHTTP reports whether an object is a Gateway that has an HTTP or HTTPS listener, or allows ListenerSets.
+func mayServeHTTP(_ recordSource, _ record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	if !ok {
 		return false
@@ -69,9 +73,9 @@ func mayServeHTTP(_ stored, _ record.Key, value any) bool {
 	return g.AllowedListeners != nil && g.AllowedListeners.From != "None" || slices.ContainsFunc(g.Listeners, http)
 }
 
-// recordsRequests reports whether an object is a Gateway that serves HTTP and may log or trace. The replicas' own
-// setting decides for one without an access log of its own.
-func recordsRequests(all stored, k record.Key, value any) bool {
+// mayLogOrTrace reports whether an object is a Gateway that serves HTTP and may write access logs or traces. A Gateway
+// without its own access log setting uses the installation's setting, so it may log.
+func mayLogOrTrace(all recordSource, k record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	if !ok {
 		return false

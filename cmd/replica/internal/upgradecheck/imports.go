@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 )
 
 // importsService reports whether an object is a route with a ServiceImport among its backends.
-func importsService(all stored, k record.Key, _ any) bool {
+func importsService(all recordSource, k record.Key, _ any) bool {
 	return slices.ContainsFunc(all.assembled.BackendsOf(k), func(backend record.Key) bool {
 		kind, _ := backend.BackendObject()
 		return kinds.Named(kind).Is(kinds.Imported)

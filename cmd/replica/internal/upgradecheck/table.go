@@ -1,7 +1,7 @@
-// Package coming names the objects that are answered differently once an upgrade is finished. A fix that changes what a
-// running installation answers waits for a format level, and has a row in the table of this package, so that operators
-// can prepare these objects first.
-package coming
+// Package upgradecheck lists the objects whose requests are handled differently once an upgrade is finished. A fix that
+// changes the responses of a running installation takes effect only at a new format level. Each such fix has an entry
+// in changeTable, so that operators can prepare the affected objects first.
+package upgradecheck
 
 import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -9,74 +9,76 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A change is a row of the table.
+// A change describes a change in behaviour that takes effect at a format level.
 type change struct {
-	level int    // from which it applies
-	what  string // what changes, and what to do before, in whole sentences
-	// affects reports whether the change concerns the object of a record. value is a *record.Route, *record.Gateway,
-	// *record.ListenerSet or *record.Policy. It is called for each such record, so it should be cheap for most.
-	affects func(all stored, k record.Key, value any) bool
+	level       int    // the format level from which the change applies
+	description string // what changes and how to prepare, in whole sentences
+	// affects reports whether the change affects a record's object. value is a *record.Route, *record.Gateway,
+	// *record.ListenerSet or *record.Policy. It is called for every record of these types, so it should usually be
+	// cheap.
+	affects func(all recordSource, k record.Key, value any) bool
 }
 
-// table lists the changes in the order of their levels.
-var table = []change{
+// changeTable lists the changes in the order of their levels.
+var changeTable = []change{
 	{format.NamedAuthHeaders, "An ExternalAuth filter of the protocol HTTP whose allowedResponseHeaders is empty " +
 		"copies no header of the server's answer any more. If a client sends a header of such a name, such as " +
 		"X-User, its own value then reaches the backend. List the headers that the backend relies on in " +
-		"http.allowedResponseHeaders first.", copiedTest(namesNone).inObject},
+		"http.allowedResponseHeaders first.", headerPredicate(listsNoHeaders).matchesObject},
 	{format.NamedAuthHeaders, "An ExternalAuth filter that copies Authority, Proxy-Authenticate or " +
 		"Proxy-Authorization is refused, and its requests get 500. Remove these names from the filter first.",
-		copiedTest(namesControlHeader).inObject},
+		headerPredicate(listsControlHeader).matchesObject},
 	{format.Servers, "A TrafficPolicy's hash by Address, or by a cookie with a lifetime, no longer applies to " +
 		"servers of forward authentication, where it never told clients apart. If such a server keeps sessions in " +
 		"memory, give it a hash by its own cookie first.",
-		func(all stored, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
+		func(all recordSource, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
 	{format.SharedPorts, "The address lists of a namespace's TLSRoutes may count as 10,000 ranges on one port of " +
 		"another namespace's Gateway, and the routes beyond that admit nobody. An allowed range counts as its " +
 		"prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsRanges},
 	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
-		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", withholdsHTTP3},
+		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", disablesHTTP3},
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
 		"AccessPolicy with a login, and before that policy's other checks. Nothing needs to be prepared.",
-		foreseen(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
+		byPrediction(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
 	{format.SharedPorts, "A port that only ListenerSets use, with different protocols, goes to the protocol " +
 		"of most namespaces, or else to its customary one. These ListenerSets then lose it. Give them another port, " +
-		"or give the Gateway a listener of its own there.", foreseen(func(f assemble.Foreseen) bool { return f.LosesPort })},
+		"or give the Gateway a listener of its own there.",
+		byPrediction(func(f assemble.Foreseen) bool { return f.LosesPort })},
 	{format.Claims, "A listener that is not accepted keeps its hostname, which another listener serves today. Correct " +
-		"or remove it first.", foreseen(func(f assemble.Foreseen) bool { return f.KeepsHostname })},
+		"or remove it first.", byPrediction(func(f assemble.Foreseen) bool { return f.KeepsHostname })},
 	{format.Claims, "If a parentRef of a route leads to no listener, the requests that the route restricts are " +
 		"refused on the other listeners of that parent. Correct or remove the parentRef first.",
-		foreseen(func(f assemble.Foreseen) bool { return f.ClaimsRequests })},
+		byPrediction(func(f assemble.Foreseen) bool { return f.ClaimsRequests })},
 	{format.Claims, "If an AccessPolicy names a rule or a ListenerSet's listener that does not exist, the other " +
 		"parts of that object admit nobody, unless they have a policy of their own. Correct its sectionName, or " +
-		"remove that target first.", namesAbsentSection},
+		"remove that target first.", targetsMissingSection},
 	{format.SkippedCredentials, "An AccessPolicy that admits nobody because one line of its htpasswd file or one of " +
 		"its API keys is unusable then admits the other users of that Secret. If its targets are to stay closed, " +
 		"remove these users first. A policy whose whole Secret or other data is unusable is listed too, and stays " +
 		"closed.", hasUnusableCredential},
 	{format.AccessRules, "The claim aud of a token must equal one of jwt.audiences, also in its scheme and its final " +
-		"slash. List the value that the tokens have first." + oneMoreStep, checksTokens("audiences")},
+		"slash. List the value that the tokens have first." + extraSlotNote, hasJWTField("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +
-		"was rounded. Let the issuer send such claims as strings first." + oneMoreStep, checksTokens("claimHeaders")},
+		"was rounded. Let the issuer send such claims as strings first." + extraSlotNote, hasJWTField("claimHeaders")},
 	{format.AccessRules, "In the header Authorization, jwt also takes the prefix of a token in lower case, in upper " +
 		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
-		"needs to be prepared.", readsScheme},
+		"needs to be prepared.", readsAuthScheme},
 	{format.CarefulCompression, "Responses with a digest or without a content type are no longer compressed, and " +
 		"Zstd takes only those that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the others " +
 		"first.", hasSetting("compression")},
 	{format.AskingAgain, "An authorization server that does not answer is asked again, up to twice. Nothing needs " +
-		"to be prepared, unless it counts each question.", asksServer},
+		"to be prepared, unless it counts each question.", usesAuthServer},
 	{format.JoinedLines, "If an authorization server sends a header in several lines, the backend gets all values, " +
-		"joined by commas, and not only the last. Check that the backend expects them first.", asksServer},
+		"joined by commas, and not only the last. Check that the backend expects them first.", usesAuthServer},
 	{format.SparingLogins, "A response gets no error page if a login adds a cookie to it, or if it has several lines " +
 		"of WWW-Authenticate. A page keeps Location. Nothing needs to be prepared.", hasSetting("errorPages")},
 	{format.SplittingByKey, "The weights of a rule divide the keys of ConsistentHash, and no longer its requests. " +
 		"With few keys, the shares of the backends then differ from their weights. Nothing needs to be prepared.",
-		limited(record.FieldLoadBalancing)},
+		hasLimitedField(record.FieldLoadBalancing)},
 	{format.ChecksOverTLS, "Health checks of the types HTTP and GRPC use TLS if a route passes TLS through to the " +
-		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.", checksStream},
+		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.", hasL7CheckOnL4Route},
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
-		"the allowed origins can read the answer. Remove the filter first if they must not.", limited("CORS")},
+		"the allowed origins can read the answer. Remove the filter first if they must not.", hasLimitedField("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
 		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end.",
 		mayIgnoreUpgrades},
@@ -86,27 +88,28 @@ var table = []change{
 	{format.GlobalPolicies, "Every HTTP and HTTPS listener gains the filter that runs global policies. Its connections " +
 		"then drain once. Choose a time at which WebSockets may end.", mayServeHTTP},
 	{format.GlobalPolicies, "AccessPolicies are compiled to other filters. An object with such a policy whose last " +
-		"good version is served in place of the newest one may then admit nobody. Correct it first.", fallsBack},
+		"good version is served in place of the newest one may then admit nobody. Correct it first.",
+		servesLastGoodWithPolicy},
 	{format.ClientAddresses, "A Gateway whose parameters are invalid, and that has kept no valid ones, gets those " +
 		"fields of its EnvoyFleets that are valid, such as proxyProtocol. Correct its parameters first.",
 		lacksValidParameters},
 	{format.ClientAddresses, "The Service of these Gateways may hide the addresses of clients. An AccessPolicy that " +
 		"checks or counts addresses there runs as before, but is no longer Programmed, so fleetgate wait fails for " +
 		"it. If you have one, set service.externalTrafficPolicy to Local, proxyProtocol or clientIPDetection in the " +
-		"EnvoyFleet first.", hidesClients},
+		"EnvoyFleet first.", hidesClientAddresses},
 	{format.ClientAddresses, "A change of trustedCIDRs also drains the connections from other addresses. These drain " +
-		"once now. Choose a time at which their WebSockets may end.", trustsRanges},
+		"once now. Choose a time at which their WebSockets may end.", hasTrustedCIDRs},
 	{format.RelayedChecks, "The checks of ExternalAuth filters take another way through Envoy, which the Envoys of " +
 		"earlier releases lack: there they get 403. Replace all Envoys first, and do not use --force. An object " +
-		"whose last good version is served may admit nobody, so correct that too.", asksServer},
+		"whose last good version is served may admit nobody, so correct that too.", usesAuthServer},
 	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads " +
 		"credentials from the query, and the code of a login. The connections of a Gateway that logs or traces then " +
-		"drain once. Choose a time at which WebSockets may end.", recordsRequests},
+		"drain once. Choose a time at which WebSockets may end.", mayLogOrTrace},
 	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no " +
-		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", hasSession},
+		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAuth},
 	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +
 		"request more than 256 scans, or where its namespace has too many copies of AccessPolicies on another's " +
 		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsBudgets},
 	{format.RequestBudgets, "An AccessPolicy whose matches could cost a request more than 100 scans of a path or " +
-		"header is invalid, so its targets admit nobody. Give it fewer conditions first.", scansTooOften},
+		"header is invalid, so its targets admit nobody. Give it fewer conditions first.", exceedsScanLimit},
 }

@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"slices"
@@ -6,12 +6,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// asksServer reports whether an object has forward authentication or an ExternalAuth filter.
-func asksServer(_ stored, _ record.Key, value any) bool {
+// usesAuthServer reports whether an object has forward authentication or an ExternalAuth filter.
+func usesAuthServer(_ recordSource, _ record.Key, value any) bool {
 	return slices.ContainsFunc(backendsIn(value), func(k record.Key) bool { return k.Role() != "" })
 }
 
-// backendsIn returns the backends of a record's rules, filters and policies, and the credentials of the latter.
+// backendsIn returns the backends of a record's rules, filters and policies. It also returns the keys of the policies'
+// credentials.
 func backendsIn(value any) (out []record.Key) {
 	if r, ok := value.(*record.Route); ok {
 		for _, rule := range r.Rules {

@@ -1,16 +1,17 @@
-package coming
+package upgradecheck
 
 import "github.com/fleetgate/fleetgate/translate/record"
 
-// lacksValidParameters reports whether the parameters of a Gateway are invalid, and it has kept no valid ones.
-func lacksValidParameters(_ stored, _ record.Key, value any) bool {
+// lacksValidParameters reports whether a Gateway has invalid parameters, and no earlier valid parameters to fall back
+// on.
+func lacksValidParameters(_ recordSource, _ record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	return ok && len(g.Listeners) > 0 && g.Infrastructure != nil && g.Infrastructure.Invalid &&
 		g.Infrastructure.Parameters == ""
 }
 
-// hidesClients reports whether Fleetgate runs a Gateway behind a Service that hides the addresses of its clients.
-func hidesClients(all stored, k record.Key, value any) bool {
+// hidesClientAddresses reports whether Fleetgate runs a Gateway behind a Service that hides client addresses.
+func hidesClientAddresses(all recordSource, k record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	if !ok {
 		return false
@@ -23,8 +24,8 @@ func hidesClients(all stored, k record.Key, value any) bool {
 	return fleet.Provisioned && ofRequests
 }
 
-// trustsRanges reports whether a Gateway trusts the proxies of some address ranges.
-func trustsRanges(_ stored, _ record.Key, value any) bool {
+// hasTrustedCIDRs reports whether a Gateway is configured to trust downstream proxies by address range.
+func hasTrustedCIDRs(_ recordSource, _ record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	return ok && g.Infrastructure != nil && g.Infrastructure.Edge != nil && len(g.Infrastructure.Edge.TrustedRanges) > 0
 }

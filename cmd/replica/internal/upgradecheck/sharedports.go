@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"slices"
@@ -7,10 +7,11 @@ import (
 )
 
 // exceedsRanges reports whether a route has more address ranges on a shared port than its namespace may have.
-func exceedsRanges(all stored, k record.Key, _ any) bool { return all.assembled.ExceedsRanges(k) }
+func exceedsRanges(all recordSource, k record.Key, _ any) bool { return all.assembled.ExceedsRanges(k) }
 
-// withholdsHTTP3 reports whether a ListenerSet has a TLS listener on a Gateway that asks for HTTP/3.
-func withholdsHTTP3(all stored, k record.Key, value any) bool {
+// disablesHTTP3 reports whether a ListenerSet has a TLS listener on a Gateway that enables HTTP/3. Before the upgrade,
+// that listener turns HTTP/3 off for its port.
+func disablesHTTP3(all recordSource, k record.Key, value any) bool {
 	set, ok := value.(*record.ListenerSet)
 	if !ok || !slices.ContainsFunc(set.Listeners, func(l record.Listener) bool { return l.Protocol == "TLS" }) {
 		return false

@@ -1,4 +1,4 @@
-package coming
+package upgradecheck
 
 import (
 	"slices"

@@ -35,11 +35,11 @@ func TestMeasureUpgradeOverARelease(t *testing.T) {
 // upgradesWithPolicies upgrades a release. beforeServers means that its level is below format.Servers.
 func upgradesWithPolicies(t *testing.T, commit string, beforeServers bool) {
 	u := installsEarlierForTwo(t, commit, "experimental")
-	u.hasDoors()
+	u.createProtectedRoutes()
 	u.records(commit)
 	var mayEndChecks atomic.Bool
-	stopKnocking := u.knocks(&mayEndChecks)
-	defer stopKnocking()
+	stopRequests := u.sendRequests(&mayEndChecks)
+	defer stopRequests()
 	before := u.memory()
 	u.loads()
 	defer u.end()
@@ -65,15 +65,15 @@ func upgradesWithPolicies(t *testing.T, commit string, beforeServers bool) {
 			return err == nil && r.StatusCode == http.StatusTooManyRequests
 		})
 	}
-	stopKnocking()
-	u.hasNewDoor()
+	stopRequests()
+	u.createNewProtectedRoute()
 	u.steersClusters()
 	u.records(fmt.Sprint("level-", format.Newest))
 	u.speaksWith(u.release.Image)
 }
 
-// door is a protected route, with a request and its answer.
-type door struct {
+// protectedRoute is a protected route, with a request and its answer.
+type protectedRoute struct {
 	name           string
 	policy, filter string // the spec of its AccessPolicy, or else a filter of its rule
 	password       string
@@ -88,7 +88,7 @@ const (
 		"backendRef: {name: nginx-service, port: 8080}, http: {%s}}}"
 )
 
-var doors = []door{
+var protectedRoutes = []protectedRoute{
 	{name: "password-yes", policy: needsPassword, password: "wonderland", status: http.StatusOK},
 	{name: "password-no", policy: needsPassword, password: "guess", status: http.StatusUnauthorized},
 	{name: "address-yes", policy: "addresses: {deny: [192.0.2.0/24]}", status: http.StatusOK},
@@ -101,7 +101,7 @@ var doors = []door{
 	{name: "scarce", policy: "rateLimits: [{requests: 1, per: Day}]"},
 }
 
-func (d door) manifests() string {
+func (d protectedRoute) manifests() string {
 	text := fmt.Sprintf(`
 ---
 {apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s}, spec: {
@@ -116,8 +116,8 @@ func (d door) manifests() string {
   targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: %[1]s}]}}`, d.name, d.policy)
 }
 
-// hasDoors creates the doors in each cluster, and waits until all Envoys have them.
-func (u *upgrade) hasDoors() {
+// createProtectedRoutes creates the protected routes in each cluster, and waits until all Envoys have them.
+func (u *upgrade) createProtectedRoutes() {
 	for _, y := range u.yards {
 		y.showsClients()
 	}
@@ -125,7 +125,7 @@ func (u *upgrade) hasDoors() {
 kind: Secret
 metadata: {name: users}
 stringData: {auth: "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ="}`
-	for _, d := range doors {
+	for _, d := range protectedRoutes {
 		manifests += d.manifests()
 	}
 	u.appliesEverywhere(manifests)
@@ -136,9 +136,9 @@ stringData: {auth: "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ="}`
 	}
 }
 
-// hasNewDoor creates a door with fields that the finished upgrade allows.
-func (u *upgrade) hasNewDoor() {
-	d := door{name: "rules", policy: needsPassword + ", skipAuthentication: [{methods: [GET]}], " +
+// createNewProtectedRoute creates a protected route with fields that the finished upgrade allows.
+func (u *upgrade) createNewProtectedRoute() {
+	d := protectedRoute{name: "rules", policy: needsPassword + ", skipAuthentication: [{methods: [GET]}], " +
 		"rules: [{action: Deny, match: {paths: [{prefix: /admin}]}}, {action: Allow}]"}
 	u.appliesEverywhere(d.manifests())
 	for _, y := range u.yards {
@@ -169,18 +169,18 @@ spec:
 // format.Servers replaces the server's Envoy cluster while checks still go there directly, and Envoy ends these.
 var errCheckEnded = errors.New("its check was ended")
 
-// knocks sends the requests of the doors to each cluster, each on a new connection, until end is called.
-func (u *upgrade) knocks(mayEndChecks *atomic.Bool) (end func()) {
+// sendRequests sends the requests of the protected routes to each cluster, each on a new connection, until end is called.
+func (u *upgrade) sendRequests(mayEndChecks *atomic.Bool) (end func()) {
 	ctx, stop := context.WithCancel(u.Context())
 	var running sync.WaitGroup
 	for _, y := range u.yards {
 		running.Go(func() {
 			sent, wrong, ended := 0, 0, 0
 			for i, pace := 0, time.Tick(40*time.Millisecond); ctx.Err() == nil && wrong < 10; i++ {
-				if d := doors[i%len(doors)]; d.status != 0 {
+				if d := protectedRoutes[i%len(protectedRoutes)]; d.status != 0 {
 					<-pace
 					sent++
-					if err := y.knock(d); errors.Is(err, errCheckEnded) && mayEndChecks.Load() && ended == 0 {
+					if err := y.checkRequest(d); errors.Is(err, errCheckEnded) && mayEndChecks.Load() && ended == 0 {
 						ended++
 						u.Logf("%s of %s: %v", d.name, y.c.Name, err)
 					} else if err != nil {
@@ -195,8 +195,8 @@ func (u *upgrade) knocks(mayEndChecks *atomic.Bool) (end func()) {
 	return func() { stop(); running.Wait() }
 }
 
-// knock returns an error if the request of a door gets another answer than it should.
-func (y yard) knock(d door) error {
+// checkRequest returns an error if the request of a protected route gets another answer than it should.
+func (y yard) checkRequest(d protectedRoute) error {
 	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return y.r.Dial(ctx, network, y.address)
