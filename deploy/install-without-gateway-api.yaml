@@ -1278,7 +1278,7 @@ spec:
                 x-kubernetes-validations:
                 - message: set either oidc or forward
                   rule: '!has(self.oidc) || !has(self.forward)'
-                - message: an optional token cannot be combined with another way
+                - message: an optional token cannot be combined with another authentication method
                   rule: '!has(self.jwt) || !has(self.jwt.optional) || !self.jwt.optional
                     || !(has(self.oidc) || has(self.basic) || has(self.apiKey) ||
                     has(self.forward))'
@@ -2104,7 +2104,7 @@ spec:
             - message: 'satisfy: Any and skipAuthentication need authentication'
               rule: has(self.authentication) || !has(self.skipAuthentication) && (!has(self.satisfy)
                 || self.satisfy != 'Any')
-            - message: 'several ways to authenticate need satisfy: Any'
+            - message: 'several authentication methods need satisfy: Any'
               rule: '!has(self.authentication) || has(self.satisfy) && self.satisfy
                 == ''Any'' || [has(self.authentication.jwt), has(self.authentication.oidc),
                 has(self.authentication.basic), has(self.authentication.apiKey), has(self.authentication.forward)].filter(x,

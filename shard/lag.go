@@ -129,8 +129,8 @@ func (l *lags) explain(b Heartbeat, now time.Time) Heartbeat {
 		report := *b.Report
 		report.Problems = append(slices.Clip(report.Problems), Problem{Cluster: cluster, File: "cluster " + cluster,
 			Object: strings.Join(slices.Compact(kinds), ", "), Since: k.since,
-			Message: "this replica lacks changes that another one has. Check its way to the API server, and from " +
-				"that to its etcd"})
+			Message: "this replica lacks changes that another one has. Check its connection to the API server, and " +
+				"the API server's connection to etcd"})
 		b.Report = &report
 	}
 	return b

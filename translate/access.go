@@ -52,7 +52,7 @@ func attachGuard(g *feature.Guard, section string) record.Attached {
 	}
 	if len(g.Problems) > 0 {
 		p := unresolved(reasonInvalidPolicy, fmt.Sprintf(
-			"AccessPolicy %s cannot be enforced, so nobody may enter: %s", g.Policy.Name, g.Problems[0].Message))
+			"AccessPolicy %s cannot be enforced, so all requests are denied: %s", g.Policy.Name, g.Problems[0].Message))
 		out.Guard.Problem = new(p.CausedBy(record.CodePolicyInvalid, g.Policy.AsCause()))
 		return out
 	}
@@ -79,7 +79,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 	problems := v.guard(p).Problems
 	out.Problems = slices.Concat(out.Problems, problems, v.guard(p).Skipped, uncounted(v, p))
 	if len(problems) > 0 && !slices.ContainsFunc(problems, isRefusal) {
-		result := "nobody may enter its targets"
+		result := "all requests to its targets are denied"
 		if v.reports(p) {
 			result = "it reports nothing"
 		}
@@ -97,11 +97,12 @@ func isRefusal(p record.Problem) bool {
 
 func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
 	if t.Group != gatewayv1.GroupName {
-		return attach.NotFound("target %s is no Gateway, ListenerSet or route: name one of these", t)
+		return attach.NotFound("target %s is not a Gateway, a ListenerSet or a route: name an object of one of these "+
+			"kinds", t)
 	}
 	problem := absentSection(v, p.Object.Namespace, t)
 	if problem != nil && v.closesStrays(t) && v.refusesSome(p) && absentTarget(v, p.Object.Namespace, t) == nil {
-		problem.Message += "; until then, its parts without an AccessPolicy of their own admit nobody"
+		problem.Message += "; until then, its parts without an AccessPolicy of their own deny all requests"
 		problem.Code = record.CodeSectionNotFound
 	}
 	return problem

@@ -96,8 +96,8 @@ func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections
 		for _, t := range p.Targets {
 			if t.Whole() == target.Whole() && t.Section != "" && !slices.Contains(sections, t.Section) &&
 				v.refusesSome(p) {
-				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
-					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
+				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("all requests are denied, because AccessPolicy %s "+
+					"is for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
 				return &stray{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
 					fmt.Sprintf(frozen.StrayAccess, p.Object.Name, t.Kind, t.Name, t.Section)}
 			}

@@ -65,7 +65,7 @@ func notEnforced(problems []record.Problem, why string) []record.Problem {
 	others := slices.DeleteFunc(slices.Clone(problems), func(p record.Problem) bool {
 		return p.Reason == record.ReasonNotEnforced
 	})
-	return append(others, unresolved(record.ReasonNotEnforced, "nobody may enter, because "+why))
+	return append(others, unresolved(record.ReasonNotEnforced, "all requests are denied, because "+why))
 }
 
 func closeRoute(r record.Route, all bool, why string) record.Route {

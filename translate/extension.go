@@ -28,7 +28,7 @@ func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (re
 	case filterkind.Names(f, kindAccess): // readPolicies has found it
 		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
 			return reasonInvalidPolicy, r.missingFilter(kindAccess, string(ref.Name),
-				fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it", ref.Name))
+				fmt.Errorf("AccessPolicy %s does not exist, so all requests are denied: create it", ref.Name))
 		}
 		return "", nil
 	default:

@@ -19,8 +19,8 @@ import (
 func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []record.Problem {
 	class, own, complete := v.readableParameters(g)
 	last := v.lastInfrastructure(g)
-	doubt := accepted(record.ReasonAddressesUnknown, "until then, whatever depends on the addresses of clients admits "+
-		"nobody")
+	doubt := accepted(record.ReasonAddressesUnknown, "until then, policies that depend on the addresses of clients "+
+		"deny all requests")
 	switch {
 	case last != nil && (!last.Invalid || last.Parameters != ""):
 		last.Labels, last.Annotations, last.Addresses = out.Labels, out.Annotations, out.Addresses

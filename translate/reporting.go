@@ -65,8 +65,8 @@ func (r *ruleCompiler) addReports(a *action) {
 		case attached.Guard.Idle != "":
 			r.policies.note(attached, r.index)
 		case a.usedSlots()+len(g.Stages) > envoy.RouteSlots:
-			r.policies.entry(attached).Guard.Idle = "a rule has too few steps left for it, so it reports nothing " +
-				"there: let it target the Gateway, or remove another policy"
+			r.policies.entry(attached).Guard.Idle = "a rule has no filter slot left for the policy, so it reports " +
+				"nothing there: let it target the Gateway, or remove another policy"
 		case r.spec.reported.spend(g.work*r.copies(a)) != nil:
 			r.policies.entry(attached).Guard.Idle = "it reports nothing in a rule, because " + tooManyCopies
 		default:

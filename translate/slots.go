@@ -46,8 +46,8 @@ func (a *action) checkSlots() error {
 			envoy.RouteSlots)
 	}
 	if n := a.usedSlots(); n > envoy.RouteSlots {
-		return fmt.Errorf("its AccessPolicies and ExternalAuth filters take %d steps, and a rule can have %d: move "+
-			"a policy to the Gateway, or remove a filter", n, envoy.RouteSlots)
+		return fmt.Errorf("its AccessPolicies and ExternalAuth filters take %d filter slots, and a rule can have %d: "+
+			"move a policy to the Gateway, or remove a filter", n, envoy.RouteSlots)
 	}
 	return nil
 }

@@ -118,7 +118,7 @@ func (c Config) answerHellos(first hello) (tell func(hello), stop func()) {
 	port, err := peer.Listen(peer.Self{ID: c.Pod + "-00000000", Address: first.Address, Certs: c.Certs,
 		Cluster: func() string { return "" }, Network: c.Network, Log: slog.New(slog.DiscardHandler)}, c.Listen)
 	if err != nil {
-		c.Logger.Warn("this damaged replica cannot answer the others", "err", err)
+		c.Logger.Warn("this damaged replica cannot answer the other replicas", "err", err)
 		return tell, func() {}
 	}
 	calls := peer.NewCaller(port)

@@ -56,7 +56,7 @@ func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 	if err := c.rescue(d, answers); err != nil {
 		return false, fmt.Errorf("recovering the group: %w", err)
 	}
-	c.Logger.Warn("the group was recovered from what remains of this damaged replica; the others join it")
+	c.Logger.Warn("the group was recovered from what remains of this damaged replica; the other replicas join it")
 	return true, nil
 }
 

@@ -108,7 +108,7 @@ func Restore(ctx context.Context, c Config) error {
 	if err := adopt(c, dir, restoreDir(c.StoreDir), nextGeneration(nil)); err != nil {
 		return fmt.Errorf("restoring a backup: %w", err)
 	}
-	c.Logger.Warn("a backup is restored with this replica as the only voter; the others join it")
+	c.Logger.Warn("a backup is restored with this replica as the only voter; the other replicas join it")
 	return nil
 }
 

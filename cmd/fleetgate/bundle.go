@@ -33,7 +33,7 @@ func newBundleCommand(a *replicaClient) *cobra.Command {
 		Example: "  fleetgate --context home bundle\n  fleetgate bundle report.tar.gz --gateways 50",
 		Args:    cobra.MaximumNArgs(1)}
 	cmd.Flags().IntVar(&gateways, "gateways", 10,
-		"for how many Gateways to collect the configuration; those with problems come first")
+		"for how many Gateways to collect the configuration; Gateways with problems come first")
 	cmd.Flags().StringVar(&state, "state", "", "state directory of fleetgate dev, with its logs (default: "+
 		dev.DefaultState+", if its replicas are asked)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -128,7 +128,7 @@ func checkReplicas(v api.View) api.CheckPoint {
 	slices.Sort(versions)
 	return checkWithout("replicas", problems, fmt.Sprintf("%d of %[1]d are live, with %s; this program is %s",
 		len(v.Replicas), strings.Join(slices.Compact(versions), " and "), api.BuildVersion()),
-		"start them, or remove those that are gone: see fleetgate replica list")
+		"start them, or remove the replicas that are gone: see fleetgate replica list")
 }
 
 // checkLevel checks that this release can read what the group has written.

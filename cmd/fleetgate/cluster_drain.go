@@ -47,7 +47,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 			"  fleetgate cluster drain prod-eu --wait\n  fleetgate cluster drain prod-eu --undo",
 		Args: cobra.ExactArgs(1)}
 	fs := cmd.Flags()
-	fs.IntVar(&f.percent, "percent", 100, "share of the cluster's requests that the others take, from 1 to 100")
+	fs.IntVar(&f.percent, "percent", 100, "share of the cluster's requests that the other clusters take, from 1 to 100")
 	fs.BoolVar(&f.undo, "undo", false, "end the drain")
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")

@@ -41,10 +41,10 @@ func newClusterUpgrade(a *replicaClient) *cobra.Command {
 		Use:   "upgrade NAME... | --all",
 		Short: "Bring the permissions, CRD and edge replicas of member clusters up to date",
 		Long: "Bring member clusters up to date, with your permissions. Fleetgate's permissions, admission policy and\n" +
-			"CRD become those of this command. Edge replicas get the image of the installation, whether that is\n" +
+			"CRD are updated to this command's version. Edge replicas get the image of the installation, whether that is\n" +
 			"newer or older, and the command waits until they are ready. Scope, addresses and tokens are kept.\n\n" +
 			"The command finds each cluster in your kubeconfig. It shows what it will change, and asks for\n" +
-			"confirmation unless --yes is given. If a cluster fails, it continues with the others, and exits with 1.\n" +
+			"confirmation unless --yes is given. If a cluster fails, it continues with the next, and exits with 1.\n" +
 			"For voters, and for clusters that fleetgate cluster add did not register, it says what to do.",
 		Example: "  fleetgate --context home cluster upgrade --all --dry-run\n" +
 			"  fleetgate --context home cluster upgrade prod-eu --member-context admin@prod-eu",
@@ -63,8 +63,8 @@ func newClusterUpgrade(a *replicaClient) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.BoolVar(&u.all, "all", false, "upgrade all member clusters")
-	fs.StringVar(&u.context, "member-context", "", "kubeconfig context of the cluster (default: the first that leads to "+
-		"it, beginning with those that have its name or server)")
+	fs.StringVar(&u.context, "member-context", "", "kubeconfig context of the cluster (default: the first context "+
+		"that leads to it, preferring contexts with its name or server)")
 	fs.BoolVar(&u.dryRun, "dry-run", false, "show what the command would change, and exit")
 	fs.BoolVar(&u.yes, "yes", false, "do not ask for confirmation")
 	fs.DurationVar(&u.timeout, "timeout", 5*time.Minute, "how long to wait until the replicas run one version, and for "+
@@ -200,7 +200,7 @@ func unmanaged(c api.MemberCluster) string {
 		return "it is not registered: " + c.Refused
 	case r == nil:
 		return fmt.Sprintf("it is in the configuration of the replicas. If they run there, their manifests bring its "+
-			"permissions and CRD. Otherwise apply these, with the flags of its scope: "+apply, "")
+			"permissions and CRD. Otherwise apply the output of this command, with the flags of its scope: "+apply, "")
 	case r.Removing:
 		return "it is being removed"
 	case r.Origin != "":

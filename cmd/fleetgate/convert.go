@@ -69,7 +69,8 @@ func newConvertCommand(a *replicaClient) *cobra.Command {
 	fs.StringVar(&f.GatewayClass, "gateway-class", "fleetgate", "GatewayClass of the Gateways in the output")
 	fs.StringVar(&f.gateway, "gateway", "default/ingress", "NAMESPACE/NAME of the Gateway to create for Ingresses")
 	fs.StringArrayVar(&f.IngressClasses, "ingress-class", nil,
-		"convert only Ingresses of this class; may be repeated (default: those of ingress-nginx, or of none)")
+		"convert only Ingresses of this class; may be repeated (default: the classes of ingress-nginx, and Ingresses "+
+			"without a class)")
 	fs.StringVar(&f.configMap, "configmap", "",
 		"NAMESPACE/NAME of ingress-nginx's ConfigMap (default: found in the input)")
 	fs.StringVar(&f.DefaultCertificate, "default-certificate", "",

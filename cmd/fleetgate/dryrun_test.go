@@ -92,7 +92,7 @@ func TestComingChangesAreNamed(t *testing.T) {
 		}
 	}
 	_, out, errs := runHere(t, "check", "--server", leaderAt(t, format.Newest-1))
-	if !strings.Contains(out, "Those changes wait for fleetgate upgrade finish") {
+	if !strings.Contains(out, "The changes wait for fleetgate upgrade finish") {
 		t.Errorf("with earlier replicas, check says: %s%s", out, errs)
 	}
 }

@@ -70,8 +70,8 @@ func waitsFor(k api.Key) (out []string) {
 func newKeysRotate(a *replicaClient) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{Use: "rotate seal|peers|proxies", Short: "Replace a key while traffic flows",
-		Long: "Replace the key that seals secrets, the certificate authority of the replicas, or that of the proxies.\n" +
-			"The group takes each step once all who use the key have confirmed the one before, and continues\n" +
+		Long: "Replace the key that seals secrets, or the certificate authority of the replicas or of the proxies.\n" +
+			"The group takes each step once all users of the key have confirmed the previous step, and continues\n" +
 			"without this command. If the key is already being rotated, the command waits for that rotation.\n" +
 			"Your user needs the ClusterRole fleetgate-operate.",
 		Example:   "  fleetgate keys rotate seal",

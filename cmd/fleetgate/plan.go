@@ -38,8 +38,8 @@ func newPlanCommand(a *replicaClient) *cobra.Command {
 		Long: "Compile manifests against the live state, and write nothing. It lists the objects that would be\n" +
 			"refused, routes that would lose protection, other teams' routes that would win or lose, requests\n" +
 			"that would be answered differently, and connections that would close. The requests are one sample\n" +
-			"for each match, or those of an access log. Those of ingress-nginx are compared with the backends\n" +
-			"that its log names.\n\n" +
+			"for each match, or come from an access log. Requests from the log of ingress-nginx are compared with\n" +
+			"the backends that the log names.\n\n" +
 			"Exit code 2 means that there is a finding of a kind in --fail-on. On Kubernetes, your user needs the\n" +
 			"same permission as for explain.",
 		Example: "  fleetgate plan -f apps/\n" +
@@ -58,7 +58,7 @@ func newPlanCommand(a *replicaClient) *cobra.Command {
 	fs.StringVar(&f.log, "replay", "", "access log of Fleetgate or ingress-nginx, or - for stdin")
 	fs.StringVar(&f.host, "host", "", "host of the requests whose lines in the log have none")
 	fs.StringVar(&f.gateway, "gateway", "", "NAMESPACE/NAME of the Gateway that gets the requests of the log "+
-		"(default: those that have the host)")
+		"(default: the Gateways that have the host)")
 	fs.StringSliceVar(&f.failOn, "fail-on", nil, "findings that make the exit code 2: "+
 		strings.Join(plan.Findings, ", ")+", or none (default: refused,protection, and with --replay requests)")
 	fs.DurationVar(&f.timeout, "timeout", 15*time.Minute, "how long to wait for the plan of one cluster")
@@ -170,8 +170,8 @@ func (f *planFlags) clustersIn(v api.View) ([]api.MemberCluster, error) {
 	case len(known) == 0:
 		return nil, cmp.Or(ledBy(v), errors.New("there is no member cluster"))
 	case len(f.clusters) == 0 && !f.allClusters && len(known) > 1:
-		return nil, usageError{fmt.Errorf("there are %d member clusters: name those that get the manifests with "+
-			"--cluster, or use --all-clusters", len(known))}
+		return nil, usageError{fmt.Errorf("there are %d member clusters: name the clusters that get the manifests "+
+			"with --cluster, or use --all-clusters", len(known))}
 	}
 	return slices.DeleteFunc(slices.Clone(v.Clusters), func(c api.MemberCluster) bool {
 		return len(f.clusters) > 0 && !slices.Contains(f.clusters, c.Name)

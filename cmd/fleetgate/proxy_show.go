@@ -23,7 +23,7 @@ func newProxyShow(a *replicaClient) *cobra.Command {
 	var f listFlags
 	cmd := &cobra.Command{Use: "show NAME", Short: "Show where one Envoy runs, and what it lacks or has rejected",
 		Long: "Show where one Envoy runs, and each resource that it lacks or has rejected. NAME is the name or the\n" +
-			"UID of its pod. The node and the zone are those that the pod reports; it knows its zone from\n" +
+			"UID of its pod. The pod reports its node and its zone; it knows its zone from\n" +
 			"Kubernetes 1.35 on.",
 		Example: "  fleetgate proxy show web-fleetgate-6d5f7c9b8-x2x4k -n shop", Args: cobra.ExactArgs(1)}
 	f.add(cmd, "json, yaml")

@@ -141,7 +141,7 @@ func (o restoreOptions) intoDataDir(t terminal, b *backup.Backup) error {
 		return err
 	}
 	_, _ = fmt.Fprintln(t.out, "\nThe backup is restored. Start the replica with this --data-dir first, and then the "+
-		"others with empty ones.")
+		"other replicas with empty directories.")
 	return nil
 }
 

@@ -154,7 +154,7 @@ func describeRule(a *replicaClient, rule api.GraphRule, backends []api.GraphBack
 		if i := slices.IndexFunc(backends, func(b api.GraphBackend) bool { return b.ID == share.Backend }); i >= 0 {
 			state = cmp.Or(backends[i].Problem, fmt.Sprint("ready endpoints: ", backends[i].Endpoints))
 			if backends[i].Unused {
-				state = "not used while the rule is closed"
+				state = "not used while the rule denies all requests"
 			}
 		}
 		a.line(2, "backend: %s, %.4g%%, %s", share.Backend, share.Percent, state)

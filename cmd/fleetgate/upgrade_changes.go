@@ -17,9 +17,9 @@ import (
 const searchTimeout = time.Minute
 
 // errCannotName means that the replicas do not know the changes of this release.
-var errCannotName = errors.New("the objects that this release answers differently can be named once all replicas " +
-	"run it: run fleetgate check again then. " +
-	"Those changes wait for fleetgate upgrade finish; the manual lists the ones that come at once")
+var errCannotName = errors.New("the objects that this release answers differently can be named once all replicas run " +
+	"it: run fleetgate check again then. The changes wait for fleetgate upgrade finish; the manual lists the changes " +
+	"that come at once")
 
 // comingChanges returns what finishing the upgrade changes for the objects of all member clusters.
 func (a *replicaClient) comingChanges(ctx context.Context, f *api.Format,

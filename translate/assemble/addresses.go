@@ -45,7 +45,7 @@ func addressingOf(l live, cur *decoded) (out addressing) {
 	for _, p := range r.Problems {
 		switch p.Reason {
 		case record.ReasonAddressesUnknown:
-			out.unknown, out.doubt = true, invalid("the addresses of clients are unknown, and nobody may enter")
+			out.unknown, out.doubt = true, invalid("the addresses of clients are unknown, so all requests are denied")
 		case record.ReasonAddressesAssumed:
 			out.doubt = invalid("it finds the addresses of clients as the last valid ones said")
 		}

@@ -25,7 +25,7 @@ func withBarred(conditions []metav1.Condition, listeners []*listener, generation
 	}
 	why := listeners[at].guard.problems[0]
 	return append(conditions, condition(kind, false, why.Reason,
-		Limit(fmt.Sprintf("listener %q is closed: %s", listeners[at].Name, why.Message)), generation))
+		Limit(fmt.Sprintf("listener %q fails closed: %s", listeners[at].Name, why.Message)), generation))
 }
 
 // closing returns why the listeners of a route deny its requests, nil = they do not. Why a listener is barred is left
@@ -36,8 +36,8 @@ func (g *gateway) closing(route record.Key, bindings []binding) *record.Problem 
 	}
 	for _, b := range bindings {
 		if l := b.listener; l.barred() {
-			p := routeClosed(record.ReasonNotEnforced, fmt.Sprintf("listener %q admits nobody, because an AccessPolicy "+
-				"cannot be enforced; see the conditions of that listener", l.Name))
+			p := routeClosed(record.ReasonNotEnforced, fmt.Sprintf("listener %q denies all requests, because an "+
+				"AccessPolicy cannot be enforced; see the conditions of that listener", l.Name))
 			return new(p.CausedBy(record.CodeListenerClosed, g.causeOf(l.set, l.Name)))
 		}
 	}

@@ -207,8 +207,8 @@ func withinBudgets(items []*item) []*item {
 func (g *gateway) overBudgets(k record.Key, bindings []binding) string {
 	if g.copies.excess[k] {
 		return fmt.Sprintf("the route is not served, because namespace %s has too many copies of AccessPolicies on "+
-			"this Gateway, one for each match, hostname and listener: use fewer of these, or let a policy target the "+
-			"listener", k.Namespace)
+			"this Gateway, one for each match, hostname and listener: use fewer matches, hostnames or listeners, or "+
+			"let a policy target the listener", k.Namespace)
 	}
 	for _, b := range bindings {
 		if len(b.configs) == 0 || b.configs[0].members[k] == nil {

@@ -57,7 +57,7 @@ func (g *listenerFilters) removeFirst(stages [][]byte, names []string) [][]byte 
 		stage, err = envoy.Marshal(first)
 	}
 	if err != nil {
-		g.close(notEnforced("nobody may enter, because forged headers cannot be removed: " + err.Error()))
+		g.close(notEnforced("all requests are denied, because forged headers cannot be removed: " + err.Error()))
 	}
 	return slices.Insert(stages, 0, stage)
 }

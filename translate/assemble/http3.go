@@ -62,7 +62,7 @@ func (g *gateway) http3Of(p *port) http3Verdict {
 			message: "QUIC cannot reach the TLS listeners of this port; give them another one"}
 	case p.serving[protocolHTTPS] > g.http3UpTo:
 		return http3Verdict{own: true, reason: reasonTooMany, message: fmt.Sprintf(
-			"the port has more than %d HTTPS listeners, so only those of the Gateway itself have HTTP/3", g.http3UpTo)}
+			"the port has more than %d HTTPS listeners, so only the Gateway's own listeners have HTTP/3", g.http3UpTo)}
 	default:
 		return v
 	}

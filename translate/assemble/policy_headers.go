@@ -150,8 +150,8 @@ func (t *headerTrail) pass(rule int, c headerplan.Check) (out []lostHeader) {
 	}
 	for _, name := range c.Removes {
 		if t.changed[name].why == "" || !c.Skippable {
-			t.changed[name] = headerChange{c.Name + " removes it after the login: name a header that the login sets, " +
-				"or set its forwardCredentials or forwardToken", c.Skippable}
+			t.changed[name] = headerChange{c.Name + " removes it after authentication: name a header that " +
+				"authentication sets, or set its forwardCredentials or forwardToken", c.Skippable}
 		}
 	}
 	t.change("", c.Sets...)

@@ -232,7 +232,7 @@ func whyRefused(p *record.Policy) *lapse {
 	}
 	if p.Object.Kind == record.AccessPolicy &&
 		(reason == record.ReasonNotEnforced || reason == string(gatewayv1.PolicyReasonInvalid)) {
-		message = "its targets admit nobody: " + message
+		message = "its targets deny all requests: " + message
 	}
 	return &lapse{reason: reason, message: message}
 }

@@ -136,8 +136,9 @@ func (g *gateway) closedForRanges(bindings []binding) string {
 	if st == nil || !g.overBudget(st) {
 		return ""
 	}
-	return fmt.Sprintf("%s admits nobody, because the address lists of namespace %s on port %d count as more than %d "+
-		"ranges: use fewer or wider ones, or fewer hostnames", st.domain, st.payer.namespace, st.payer.port, maxRanges)
+	return fmt.Sprintf("%s denies all connections, because the address lists of namespace %s on port %d count as "+
+		"more than %d ranges: use fewer or wider ranges, or fewer "+
+		"hostnames", st.domain, st.payer.namespace, st.payer.port, maxRanges)
 }
 
 // ExceedsRanges reports whether a route has more address ranges on a shared port than its namespace may have from

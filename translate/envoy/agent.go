@@ -32,7 +32,7 @@ type Question struct {
 func AskAgent(q Question, headers ...string) (*authzv3.ExtAuthz, error) {
 	text, err := json.Marshal(q)
 	if err != nil {
-		return nil, fmt.Errorf("envoy: question for the agent: %w", err)
+		return nil, fmt.Errorf("envoy: auth check for the agent: %w", err)
 	}
 	// Envoy would expand a % in the value.
 	question := &corev3.HeaderValue{Key: QuestionHeader, Value: base64.RawURLEncoding.EncodeToString(text)}

@@ -116,7 +116,7 @@ func (t *trace) connect() {
 		return
 	}
 	if l.GetUdpListenerConfig().GetQuicOptions() != nil {
-		t.refuse("the port expects HTTP/3, whose routes are those of https:// with the same port")
+		t.refuse("the port expects HTTP/3, which has the same routes as https:// on that port")
 		return
 	}
 	if t.isEastWest() {

@@ -240,7 +240,7 @@ func (t *trace) whyDirect(r *routev3.Route, status int, q Request) string {
 // whyFixed returns why a rule answers by itself.
 func (t *trace) whyFixed(o origin, r *routev3.Route) string {
 	if strings.Contains(r.Name[strings.LastIndex(r.Name, "/"):], "policy-") && len(r.TypedPerFilterConfig) > 0 {
-		return "the path belongs to the login of its AccessPolicy, which answers valid requests before that"
+		return "the path belongs to the OIDC login of its AccessPolicy, which answers valid requests before that"
 	}
 	return t.ruleProblem(o.key, o.rule)
 }

@@ -119,8 +119,8 @@ func (a *Attached) RefusesStreams(datagrams bool) *Problem {
 	default:
 		return nil
 	}
-	return &Problem{Condition: "ResolvedRefs", Reason: "InvalidPolicy", Rule: -1, Message: "nobody may enter, because " +
-		"AccessPolicy " + a.Policy.Name + " applies, and " + why + ": give this route or listener another policy"}
+	return &Problem{Condition: "ResolvedRefs", Reason: "InvalidPolicy", Rule: -1, Message: "all requests are denied, " +
+		"because AccessPolicy " + a.Policy.Name + " applies, and " + why + ": give this route or listener another policy"}
 }
 
 // Addresses restricts the addresses of clients.

@@ -51,7 +51,7 @@ func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, chang
 		})
 	}
 	if err := running.Wait(); err != nil {
-		return fmt.Errorf("%d of %d statuses were not written, such as that of %w", failed, len(objects), err)
+		return fmt.Errorf("%d of %d statuses were not written, such as the status of %w", failed, len(objects), err)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func (r *runner) noteUnreadable(events []member.Event) {
 func adviseUnreadable(kind, why string) string {
 	effect := "Its last readable version stays in use, if there was one"
 	if kind == access.name {
-		effect = "Nobody may enter its targets, and a global policy keeps its last valid version, if any"
+		effect = "All requests to its targets are denied, and a global policy keeps its last valid version, if any"
 	}
 	return fmt.Sprintf("Fleetgate cannot read this object: %s. %s", why, effect)
 }

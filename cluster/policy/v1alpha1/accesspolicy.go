@@ -38,7 +38,7 @@ type AccessPolicyList struct {
 // +kubebuilder:validation:XValidation:rule="(has(self.public) && self.public) != (has(self.addresses) || has(self.authentication) || has(self.rules) || has(self.rateLimits) && size(self.rateLimits) > 0)",message="set addresses, authentication, rules or rateLimits; or, to admit everybody, only public: true"
 // +kubebuilder:validation:XValidation:rule="(!has(self.rules) || self.rules.all(r, !has(r.match) || !has(r.match.claims))) && (!has(self.rateLimits) || self.rateLimits.all(l, !has(l.match) || !has(l.match.claims))) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="a match with claims needs authentication.jwt or authentication.oidc"
 // +kubebuilder:validation:XValidation:rule="has(self.authentication) || !has(self.skipAuthentication) && (!has(self.satisfy) || self.satisfy != 'Any')",message="satisfy: Any and skipAuthentication need authentication"
-// +kubebuilder:validation:XValidation:rule="!has(self.authentication) || has(self.satisfy) && self.satisfy == 'Any' || [has(self.authentication.jwt), has(self.authentication.oidc), has(self.authentication.basic), has(self.authentication.apiKey), has(self.authentication.forward)].filter(x, x).size() <= 1",message="several ways to authenticate need satisfy: Any"
+// +kubebuilder:validation:XValidation:rule="!has(self.authentication) || has(self.satisfy) && self.satisfy == 'Any' || [has(self.authentication.jwt), has(self.authentication.oidc), has(self.authentication.basic), has(self.authentication.apiKey), has(self.authentication.forward)].filter(x, x).size() <= 1",message="several authentication methods need satisfy: Any"
 // +kubebuilder:validation:XValidation:rule="!has(self.mode) || self.mode != 'Report' || !(has(self.public) && self.public) && (!has(self.authentication) || !has(self.authentication.oidc) && !has(self.authentication.forward))",message="public, oidc and forward have no mode Report"
 // +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.targetRefs) && !has(self.authentication) && !(has(self.public) && self.public)",message="a global policy has only addresses, rules and rateLimits: remove targetRefs, authentication and public"
 // +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.rules) || self.rules.exists(r, !has(r.match))",message="the rules of a global policy must say what happens to all other requests: end them with {action: Allow} or {action: Deny}"
@@ -130,7 +130,7 @@ const (
 // Authentication is one authentication method, or several with satisfy: Any.
 // +kubebuilder:validation:MinProperties=1
 // +kubebuilder:validation:XValidation:rule="!has(self.oidc) || !has(self.forward)",message="set either oidc or forward"
-// +kubebuilder:validation:XValidation:rule="!has(self.jwt) || !has(self.jwt.optional) || !self.jwt.optional || !(has(self.oidc) || has(self.basic) || has(self.apiKey) || has(self.forward))",message="an optional token cannot be combined with another way"
+// +kubebuilder:validation:XValidation:rule="!has(self.jwt) || !has(self.jwt.optional) || !self.jwt.optional || !(has(self.oidc) || has(self.basic) || has(self.apiKey) || has(self.forward))",message="an optional token cannot be combined with another authentication method"
 type Authentication struct {
 	// jwt requires a JSON Web Token. A request without a valid token gets 401.
 	JWT *JWT `json:"jwt,omitempty"`

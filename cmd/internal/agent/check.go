@@ -67,7 +67,7 @@ func (s authorization) Check(ctx context.Context, in *authv3.CheckRequest) (out 
 func (a *Agent) check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
 	q, err := envoy.ParseQuestion(strings.Join(metadata.ValueFromIncomingContext(ctx, envoy.QuestionHeader), ","))
 	if err != nil {
-		return nil, fmt.Errorf("the question: %w", err)
+		return nil, fmt.Errorf("the auth check: %w", err)
 	}
 	check := a.checkers[q.Check]
 	if check == nil {

@@ -41,7 +41,7 @@ func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 		}
 		pause, report := pauses.after(status.Code(err), lasted)
 		if report && ctx.Err() == nil {
-			a.log.Warn("the agent gets no credentials, and keeps those that it has", "err", err)
+			a.log.Warn("the agent gets no credentials, and keeps its current credentials", "err", err)
 		}
 		a.rest(ctx, pause)
 	}

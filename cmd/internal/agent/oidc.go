@@ -66,7 +66,7 @@ func (p *providers) newVisit(r *request) (*visit, error) {
 	v := &visit{request: r, now: p.now().UnixMilli()}
 	err := json.Unmarshal(r.settings, &v.Settings)
 	if err != nil || r.secret == nil {
-		return nil, errors.New("the question about a login is incomplete")
+		return nil, errors.New("the OIDC auth check is incomplete")
 	}
 	if v.client, err = parsed(r.secret, p.parseClient); err != nil {
 		return nil, err

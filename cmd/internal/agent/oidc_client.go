@@ -36,7 +36,7 @@ type oidcClient struct {
 func (p *providers) parseClient(data []byte) (c *oidcClient, err error) {
 	c = &oidcClient{providers: p, absences: rate.NewLimiter(1, reportBurst)}
 	if json.Unmarshal(data, &c.Client) != nil || len(c.CookieKey) != 32 {
-		return nil, errors.New("the credentials of the login are malformed")
+		return nil, errors.New("the OIDC client's credentials are malformed")
 	}
 	c.http, err = p.client(c.Authorities)
 	return c, err

@@ -80,7 +80,7 @@ func (t *tickets) clear(slot uint16) {
 	}
 	// The page has been written before, so this needs no memory. Should it fail, Envoy must end with this process.
 	if err := t.write(slot, 0, strings.Repeat("\x00", ticketBytes)); err != nil {
-		panic("a ticket cannot be revoked: " + err.Error())
+		panic("a cached auth result cannot be revoked: " + err.Error())
 	}
 	delete(t.holders, slot)
 	delete(h.secret.slots, slot)

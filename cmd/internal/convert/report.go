@@ -168,7 +168,7 @@ func (n *Notes) addDenial(namespace, name, why string, targets []Map) string {
 	policy := New(Fleetgate, "AccessPolicy", namespace, name, spec)
 	policy.SetAnnotations(map[string]string{ReviewAnnotation: why})
 	n.Add(policy)
-	return fmt.Sprintf("%s. %s admits nobody until you replace its spec with the checks that you need", why,
+	return fmt.Sprintf("%s. %s denies all requests until you replace its spec with the checks that you need", why,
 		nameOf(policy))
 }
 

@@ -53,7 +53,7 @@ func OfGuards(state *assemble.State, cluster string, guards []record.Attached) *
 		if removesPassword(state, logins[i-1].Key(cluster)) && !has(logins[i], "satisfy") {
 			return failure(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
 				"CredentialsRemoved", fmt.Sprintf("it asks for a password that AccessPolicy %s/%s has checked and "+
-					"removed, so it admits nobody: set forwardCredentials there, or keep only one of the two",
+					"removed, so it denies all requests: set forwardCredentials there, or keep only one of the two",
 					first.Namespace, first.Name))
 		}
 	}

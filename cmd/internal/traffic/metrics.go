@@ -39,7 +39,8 @@ var (
 		"TLS handshake, or with an error of TLS.", []string{"port"}, causeLabel)
 	omittedBackends = describe("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
 
-	routeRequests = describe("route_requests_total", "Requests of a route, including those that Envoy answered itself.",
+	routeRequests = describe("route_requests_total", "Requests of a route, including requests that Envoy answered "+
+		"itself.",
 		matchLabels, backendLabels, []string{"code", "grpc_status"})
 	routeDuration = describe("route_request_duration_seconds", "Time from the first byte of a request to the end of "+
 		"its response.", matchLabels)

@@ -93,7 +93,7 @@ type Guard struct {
 // Compile fills a Guard from its first fields.
 func (g *Guard) Compile() {
 	if g.Spec.Public {
-		g.describe("public", "everybody may enter")
+		g.describe("public", "all requests are allowed")
 	}
 	for _, c := range checks {
 		if err := cmp.Or(c.add(g), g.failed); err != nil {

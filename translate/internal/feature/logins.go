@@ -100,13 +100,14 @@ func checkLogins(spec *v1alpha1.AccessPolicySpec) error {
 	case !either && spec.Satisfy != "" && spec.Satisfy != v1alpha1.SatisfyAll:
 		return fmt.Errorf("satisfy is %q: write All or Any", spec.Satisfy)
 	case logins == 0 && (either || len(spec.SkipAuthentication) > 0):
-		return errors.New("satisfy: Any and skipAuthentication need a login: add one")
+		return errors.New("satisfy: Any and skipAuthentication need an authentication method: add one")
 	case logins > 1 && !either:
-		return errors.New("it has several logins: set satisfy: Any, or give each a policy of its own")
+		return errors.New("it has several authentication methods: set satisfy: Any, or give each method a policy of " +
+			"its own")
 	case a.OIDC != nil && a.Forward != nil:
 		return errors.New("oidc and forward would both take the requests without credentials: keep one")
 	case logins > 1 && valueOf(a.JWT).Optional:
-		return errors.New("with jwt.optional, nobody needs another login: remove one of the two")
+		return errors.New("with jwt.optional, no client needs the other authentication method: remove one of the two")
 	}
 	return nil
 }
@@ -155,7 +156,7 @@ func chooseWay(g *Guard) error {
 func withoutLogin(g *Guard) (each []condition, _ error) {
 	for i, in := range g.Spec.SkipAuthentication {
 		if len(in.Claims) > 0 {
-			return nil, fmt.Errorf("skipAuthentication[%d]: only a login yields claims: remove them", i)
+			return nil, fmt.Errorf("skipAuthentication[%d]: only authentication yields claims: remove the claims", i)
 		}
 		c, text, err := g.match(&in, narrowly)
 		if err != nil {
@@ -187,8 +188,8 @@ func removeIdentity(g *Guard) error {
 	a := g.Spec.Authentication
 	for _, h := range slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders) {
 		if strings.EqualFold(h.Header, "authorization") {
-			return errors.New("claimHeaders: a request that takes another way could forge Authorization: choose a " +
-				"header like X-User")
+			return errors.New("claimHeaders: a request that uses another authentication method could forge " +
+				"Authorization: choose a header like X-User")
 		}
 	}
 	removals := mutate(removal(login.ClaimsHeader))

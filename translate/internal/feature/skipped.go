@@ -24,7 +24,7 @@ func (g *Guard) skip(field, secret string, skipped []error, failed error) error 
 			Message: message})
 	}
 	if len(skipped) > 0 {
-		note(fmt.Sprintf("%s: Secret %s has entries that admit nobody, while the others work", field, secret))
+		note(fmt.Sprintf("%s: Secret %s has unusable entries, while its other entries work", field, secret))
 	}
 	for _, err := range skipped[:min(len(skipped), maxSkipped)] {
 		note(err.Error())

@@ -139,7 +139,7 @@ function backendNodes({ subject, traffic }, b) {
   const detailed = p.isRoute(subject.kind);
   const idle = b.endpoints === 0 ? "plain" : "good";
   const tone = b.problem ? "bad" : idle;
-  const none = b.unused ? "Not used while the rule is closed" : "None";
+  const none = b.unused ? "Not used while the rule denies all requests" : "None";
   const more = b.endpoints - b.addresses.length;
   return h(
     "div.pair",

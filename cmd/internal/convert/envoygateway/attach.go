@@ -86,9 +86,9 @@ func (c *converter) selected(f field) (targets []ref) {
 	f.at("namespaces.from").ignore("Same")
 	everywhere := !slices.Contains([]string{"", "Same"}, f.at("namespaces.from").peek())
 	if everywhere {
-		f.at("namespaces").lose("a policy applies in its own namespace. Copy it into the others")
+		f.at("namespaces").lose("a policy applies in its own namespace. Copy it into the other namespaces")
 	}
-	f.different("the objects that match now are named. One that gets these labels later is not covered")
+	f.different("the policy names the objects that match now. An object that gets these labels later is not covered")
 	for _, o := range c.in.All(convert.GatewayGroup, kind) {
 		if (o.GetNamespace() == f.object.GetNamespace() || everywhere && f.denial != "") &&
 			c.names[refTo(o).String()] && selector.Matches(labels.Set(o.GetLabels())) {

@@ -131,7 +131,7 @@ func expressible(rules []field, allowsRest bool) []field {
 	}
 	for _, rule := range rules {
 		if isForeign(rule) {
-			rule.forgo("it admits nobody: " + orderedRules)
+			rule.forgo("it denies all requests: " + orderedRules)
 		}
 	}
 	return rest

@@ -72,7 +72,7 @@ func (w ruleWriter) obstacleToSelectors(selectors []match, listeners []*listener
 	for _, selector := range selectors {
 		for _, name := range slices.Sorted(maps.Keys(selector.Headers)) {
 			if slices.ContainsFunc(listeners, func(l *listener) bool { return w.loginsUse(w.route, l, name) }) {
-				return "a login may set the header " + name + " after a rule has been chosen"
+				return "authentication may set the header " + name + " after a rule has been chosen"
 			}
 		}
 	}

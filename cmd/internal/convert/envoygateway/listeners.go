@@ -169,8 +169,8 @@ func (c *converter) earlyDenial(l *listener, p *client) string {
 	for _, name := range changedHeaders(p.requestHeaders) {
 		uses := func(r *route) bool { return r.matchesOn(name) || c.policiesUse(r, l, name) }
 		if slices.ContainsFunc(l.routes, uses) {
-			p.root().at("headers.earlyRequestHeaders").recordLoss("a rule changes headers after its match and its " +
-				"checks, and these use " + name + ". Let them use a header that clients may send")
+			p.root().at("headers.earlyRequestHeaders").recordLoss("a rule changes headers only after its match and " +
+				"its checks, which use " + name + ". Let them use a header that clients may send")
 			return "clients of the listener " + l.name + " could choose the header " + name
 		}
 	}

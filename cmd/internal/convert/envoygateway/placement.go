@@ -89,7 +89,8 @@ func (c *converter) protect(p *parent, denial string) {
 				c.unusedName("AccessPolicy", p.GetNamespace(), inherited.object.GetName(), l.name),
 				merged(inherited.ofStream(l), Map{"targetRefs": []Map{p.target(l.name)}}))
 		case ofGateway && !p.gateway.pushesDown && inherited.overreaches(l):
-			c.out.About(p.Object).NotConverted("spec.listeners", l.name+" admits nobody, since streams cannot pass "+
+			c.out.About(p.Object).NotConverted("spec.listeners", l.name+" denies all connections, since L4 routes "+
+				"cannot enforce "+
 				inherited.String()+" of its Gateway. Move it to the Gateway, and convert again")
 		case p.guests != nil:
 			c.place(p, cmp.Or(s, whole), l.name)

@@ -88,7 +88,7 @@ func (c *converter) convertProxy(into *class, proxy ref, merges bool) {
 	spec.at("mergeType").take()
 	if merges {
 		into.merges = spec.at("mergeGateways")
-		into.merges.different("the oldest Gateway keeps its kind, and the others become its ListenerSets")
+		into.merges.different("the oldest Gateway keeps its kind, and the other Gateways become its ListenerSets")
 	} else {
 		spec.at("mergeGateways").needless("only the EnvoyProxy of a GatewayClass merges Gateways")
 	}

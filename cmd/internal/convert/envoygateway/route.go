@@ -191,7 +191,7 @@ func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	var hostnames []string
 	for _, a := range attachments {
 		if a.listener == nil || a.listener.hostname == "" {
-			n.NotConverted("spec.hostnames", "a TLSRoute needs hostnames. List those that its clients ask for")
+			n.NotConverted("spec.hostnames", "a TLSRoute needs hostnames. List the hostnames that its clients ask for")
 			return
 		}
 		hostnames = append(hostnames, a.listener.hostname)

@@ -40,7 +40,8 @@ func (c *converter) convertSecurity(o convert.Object) (*security, field) {
 	tokens, _ := methods["jwt"].(Map)
 	s.access = orNil(merged(Map{"authentication": orNil(methods)}, authorization(spec.at("authorization"), tokens)))
 	if len(methods) > 1 {
-		spec.lose("an AccessPolicy demands one way to authenticate. Write one for each, and name them in the rules")
+		spec.lose("an AccessPolicy requires one authentication method. Write a policy for each method, and name them " +
+			"in the rules")
 	} else if s.access != nil && s.denial == "" {
 		spec.check("AccessPolicy", s.accessVia(trialServer()))
 	}

@@ -13,8 +13,8 @@ import (
 
 const (
 	serverSettings = "connections to it have Fleetgate's settings"
-	oneIssuer      = "the issuers of an AccessPolicy differ only in audiences and keys, and a login has one. Give " +
-		"each its own route"
+	oneIssuer      = "the issuers of an AccessPolicy differ only in audiences and keys, and OIDC has one issuer. " +
+		"Give each issuer its own route"
 )
 
 // provider returns one provider of tokens: that whose claims the authorization checks, or else the first. Refusing
@@ -191,7 +191,7 @@ func (s *security) oidc(f, jwt field) Map {
 	}
 	forgoServer(f.at("provider"))
 	f.at("resources").forgo("the provider is asked for no resource. Configure the audience of the client there")
-	const either = "a policy has either a login or tokens. Give clients with tokens a rule that matches the header " +
+	const either = "a policy has either OIDC or JWT. Give clients with tokens a rule that matches the header " +
 		"Authorization"
 	if valueAt(f.root().value, "authorization") == nil {
 		f.at("passThroughAuthHeader").forgo(either)
@@ -231,7 +231,7 @@ func sessionClaims(oidc, jwt field) []Map {
 		return nil
 	}
 	if issuer := p.at("issuer").text(); issuer != "" && issuer != oidc.at("provider.issuer").peek() {
-		p.lose("a policy has either a login or tokens. Write one for each")
+		p.lose("a policy has either OIDC or JWT. Write a policy for each")
 	}
 	if audiences := p.at("audiences"); slices.Contains(audiences.texts(), oidc.at("clientID").peek()) {
 		audiences.take()

@@ -131,7 +131,8 @@ var annotations = []entry{
 	{"modsecurity-snippet stream-snippet", denies, "", snippets},
 
 	// TLS with clients.
-	{"ssl-passthrough", exact, "", "a TLS listener and a TLSRoute. If the host also has a login, it denies"},
+	{"ssl-passthrough", exact, "", "a TLS listener and a TLSRoute. If the host also requires authentication, the " +
+		"route denies all connections"},
 	{"ssl-ciphers", different, "", ownGateway + ". Suites that Envoy lacks are left out"},
 	{"ssl-prefer-server-ciphers", needless, "true", "Envoy always prefers its own order"},
 	{"auth-tls-secret", different, "", ownGateway + ". The handshake fails where nginx answers 400, chains of any " +
@@ -205,8 +206,8 @@ var annotations = []entry{
 	{"cors-allow-methods cors-allow-headers cors-expose-headers cors-allow-credentials cors-max-age", exact, "",
 		"the CORS filter. The origin `*` gets no credentials, which browsers refuse from nginx too"},
 	{"custom-headers", exact, "", "ResponseHeaderModifier, with the ConfigMap's present content"},
-	{"custom-http-errors", different, "", "these responses get a plain page in place of that of the default " +
-		"backend. Put your own into errorPages"},
+	{"custom-http-errors", different, "", "these responses get a plain page in place of the default backend's page. " +
+		"Put your own into errorPages"},
 	{"disable-proxy-intercept-errors", exact, "false", "no errorPages"},
 	{"proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to", lost, "off", byHand},
 	{"proxy-buffering proxy-request-buffering", needless, "off", "Envoy streams bodies, so a slow client holds its " +

@@ -86,7 +86,8 @@ func (c *conversion) findConfigMap(named string) (convert.Object, error) {
 			(!ofController(o) || !strings.HasSuffix(o.GetName(), "-controller"))
 	})
 	if len(all) > 1 {
-		return convert.Object{}, fmt.Errorf("both %s and %s may be that of ingress-nginx. Name one with --configmap",
+		return convert.Object{}, fmt.Errorf("both %s and %s may be the ConfigMap of ingress-nginx. Name one with "+
+			"--configmap",
 			all[0], all[1])
 	}
 	return append(all, convert.Object{})[0], nil
@@ -201,7 +202,7 @@ func (k *controller) tls() Map {
 		tls["maxVersion"] = "1.2"
 	}
 	if slices.Contains(versions, "TLSv1") || slices.Contains(versions, "TLSv1.1") {
-		k.lose("ssl-protocols", "clients need TLS 1.2. To admit older ones, set tls in the EnvoyFleet")
+		k.lose("ssl-protocols", "clients need TLS 1.2. To allow older versions, set tls in the EnvoyFleet")
 	}
 	if suites := cipherSuites(k.settings); len(suites) > 0 {
 		tls["cipherSuites"] = suites

@@ -59,8 +59,8 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 	case to == nil || g.profile != profile{} || slices.ContainsFunc(g.ingresses, (*ingress).servesAllHosts):
 		return
 	case k.inServers.answer != nil || k.inServers.locations != nil || k.inLocations.answer != nil:
-		k.lose(defaultServiceFlag, "the ConfigMap answers some requests for other hosts, so all of these "+
-			"get an empty 404. Add a route without hostnames")
+		k.lose(defaultServiceFlag, "the ConfigMap answers some requests for other hosts, so all requests for other "+
+			"hosts get an empty 404. Add a route without hostnames")
 		return
 	}
 	from := &ingress{namespace: to.namespace}

@@ -120,7 +120,7 @@ func (g *gateway) claim(hostname string, ing *ingress, secret string) {
 			namespaces: map[string]bool{ing.namespace: true}}
 		g.listeners[hostname], ing.listeners = l, append(ing.listeners, l)
 	case first.secret != "" && (first.owner.namespace != ing.namespace || first.secret != secret):
-		ing.notes.Different("spec.tls "+hostname, "the certificate is that of "+first.owner.object.String())
+		ing.notes.Different("spec.tls "+hostname, "the certificate comes from "+first.owner.object.String())
 	}
 }
 

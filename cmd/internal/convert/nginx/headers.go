@@ -74,7 +74,7 @@ func (all edits) merged() (out edits) {
 		case out[i].value == "":
 			out[i].value = e.value
 		case strings.EqualFold(e.name, "Set-Cookie") || len(out[i].value+", "+e.value) > maxHeaderValue:
-			e.from.lose(e.key, "a filter adds one line of "+e.name+". Send the others from the backend")
+			e.from.lose(e.key, "a filter adds one line of "+e.name+". Send the other headers from the backend")
 		default:
 			out[i].value += ", " + e.value
 		}

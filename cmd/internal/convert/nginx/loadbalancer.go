@@ -58,7 +58,7 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 	switch {
 	case !k.found() && c.hasWorkload():
 		b.notes = k.notes
-		b.withhold("Service", "the controller in the input is not that of these Ingresses")
+		b.withhold("Service", "the controller in the input does not serve these Ingresses")
 	case invalid != nil:
 		b.notes = c.out.About(*invalid)
 		b.withhold("", "it is no valid Service")
@@ -96,7 +96,8 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 func (b *balancer) readHostPorts(k *controller) {
 	k.exposeStreamsOnNodes()
 	if !k.opensHTTPOnNodes() {
-		b.withhold("host ports", "those for HTTP are not open on all addresses of the nodes, as a NodePort would be")
+		b.withhold("host ports", "the ports for HTTP are not open on all addresses of the nodes, as a NodePort would "+
+			"be")
 		return
 	}
 	b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"

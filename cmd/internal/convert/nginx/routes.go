@@ -137,14 +137,14 @@ func (s *server) checkPassthrough(ing *ingress) {
 		return
 	}
 	if ing.controller.blocklists != nil {
-		ing.deny("ssl-passthrough", "a stream cannot pass the Gateway's rules for block-user-agents or "+
+		ing.deny("ssl-passthrough", "an L4 route cannot enforce the Gateway's rules for block-user-agents or "+
 			"block-referers. Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {
 		if len(other.denials) > 0 || len(other.access.logins) > 0 || s.clients.secret != "" || s.answersBySnippet() ||
 			other != ing && other.access.addresses != nil {
-			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but a stream passes no login, and "+
-				"has no paths. Remove one or the other")
+			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but an L4 route has no "+
+				"authentication and no paths. Remove one or the other")
 			return
 		}
 	}

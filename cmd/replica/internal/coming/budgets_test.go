@@ -30,7 +30,7 @@ spec:
 	}
 	g := compiled(t, format.RequestBudgets-1, true, manifests, "a")
 	for word, want := range map[string]string{"256 scans": "a/slow", "100 scans": "a/many",
-		"the code of a login": "a/gw"} {
+		"the authorization code of an OIDC login": "a/gw"} {
 		if got := names(g.find(t, word)); !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("the change %q names %q, want %s", word, got, want)
 		}

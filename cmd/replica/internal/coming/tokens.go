@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const oneMoreStep = " With keys.url, the policy may take one more of a rule's 4 steps: if the rule has none left, " +
-	"move a policy to the Gateway first."
+const oneMoreStep = " With keys.url, the policy may take one more of a rule's 4 filter slots: if the rule has none " +
+	"left, move a policy to the Gateway first."
 
 // checksTokens returns the function of a row for the objects whose AccessPolicies have a field of jwt.
 func checksTokens(field string) func(stored, record.Key, any) bool {

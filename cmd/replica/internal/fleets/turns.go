@@ -64,7 +64,7 @@ func (m *Manager) survey(_ context.Context, clusters []string) (map[string]fleet
 
 func (m *Manager) takeTurns(_ context.Context, q grants) (none call.Empty, _ error) {
 	if q.Term < m.Term() {
-		return none, errors.New("the turns are those of a former leader")
+		return none, errors.New("the stages of the rollout come from a former leader")
 	}
 	for _, t := range q.Turns {
 		granted := fleet.Turn{Fleets: map[[2]string]bool{}, Start: t.Start}

@@ -208,7 +208,7 @@ func (c census) summary(p *record.GlobalPolicy) string {
 		text += fmt.Sprintf(". Routes that rewrite paths after its rules: %d", c.rewriting)
 	}
 	if h := p.Attached.Guard.Headers; h != nil && len(h.Reads) > 0 {
-		text += ". It sees headers as clients send them, before any login sets one"
+		text += ". It sees headers as clients send them, before authentication sets any"
 	}
 	if len(c.eastWest) > 0 {
 		text += ". It does not apply to the east-west listeners of " + some(c.eastWest, ", ", 10)

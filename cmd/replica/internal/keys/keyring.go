@@ -91,7 +91,8 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 		}
 		if _, err := k.Key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !k.awaitsResealing(db) {
 			return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
-				"If it has that key, its volume is older, and is replaced once the others have a leader", rec.Key, err)
+				"If it has that key, its volume is older, and is replaced once the other replicas have a "+
+				"leader", rec.Key, err)
 		}
 		return nil
 	}

@@ -55,7 +55,8 @@ func (r *Rotator) takeKeys(ctx context.Context, entries map[string][]byte) error
 		err = r.ring.refresh(context.WithoutCancel(ctx), set)
 	}
 	if err == nil && set.Version.After(r.ring.set.Load().Version) {
-		err = fmt.Errorf("its keys are not those of the leader: copy the leader's Secret %s to its cluster", SecretName)
+		err = fmt.Errorf("its keys differ from the leader's keys: copy the leader's Secret %s to its "+
+			"cluster", SecretName)
 	}
 	return err
 }

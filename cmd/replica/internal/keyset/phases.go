@@ -43,7 +43,8 @@ func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 	case s.Key != "":
 		return nil, fmt.Errorf("key %s is being rotated: wait for that with fleetgate keys rotate %[1]s", s.Key)
 	case len(s.Keys[n]) > 1:
-		return nil, fmt.Errorf("the Secret holds several keys for %s: remove those that are no longer needed first", n)
+		return nil, fmt.Errorf("the Secret holds several keys for %s: remove the keys that are no longer needed "+
+			"first", n)
 	}
 	entries, state := maps.Clone(s.Entries), s.State
 	state.Key, state.Phase = n, Trust

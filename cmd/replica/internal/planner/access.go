@@ -27,7 +27,7 @@ func lostAccess(before, after passage) (out []string) {
 		c := policyChange{p, before, after}
 		same := c.successor()
 		if p.Guard.Problem != nil && same == nil {
-			out = append(out, p.String()+", which admits nobody today")
+			out = append(out, p.String()+", which denies all requests today")
 		}
 		lost := append(c.lostRules(), c.lostInputs(same)...)
 		if same == nil || !p.equals(*same) {
@@ -249,7 +249,7 @@ func (c policyChange) weakened(login string, q guard) []string {
 	out := accessPolicyTable.lost(login+".", c.leaves, q.leaves)
 	refers := func(path string) bool { return isPartOf(path, login) && strings.HasSuffix(path, "Ref.name") }
 	if c.Policy.Namespace != q.Policy.Namespace && slices.ContainsFunc(slices.Collect(maps.Keys(c.leaves)), refers) {
-		out = append(out, fmt.Sprintf("%s, whose objects become those of the namespace %s", login, q.Policy.Namespace))
+		out = append(out, fmt.Sprintf("%s, whose objects move to the namespace %s", login, q.Policy.Namespace))
 	}
 	if login != fieldLogin+".jwt" && login != fieldLogin+".oidc" {
 		return out

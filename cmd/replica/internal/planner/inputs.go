@@ -51,7 +51,8 @@ func (c policyChange) lostInputs(same *guard) (out []string) {
 		for _, r := range c.forgeable(q) {
 			takesOver := same == nil && c.mayReplace(q) && r.Field != fieldRules && slices.Contains(c.reads(), r)
 			if c.isNamed(q) || takesOver {
-				out = append(out, r.Field+", which would read the client's own "+r.Header+" in place of a login's")
+				out = append(out, r.Field+", which would read the client's own "+r.Header+" in place of the header "+
+					"that authentication sets")
 			}
 		}
 	}

@@ -105,7 +105,7 @@ func lostClientAddress(before, after passage) []string {
 		})
 	decides := func(path string) bool { return slices.Contains(clientAddressRow.paths, path) }
 	if reads && slices.ContainsFunc(changed(before.fleet.leaves, after.fleet.leaves), decides) {
-		return []string{"the way in which the client's address is determined"}
+		return []string{"how the client's address is determined"}
 	}
 	return nil
 }

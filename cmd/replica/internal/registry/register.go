@@ -209,7 +209,7 @@ func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 func (r *Registry) Change(ctx context.Context, cluster string, change func(*store.Cluster)) error {
 	entry, known := r.Store.Cluster(cluster)
 	if !known || !entry.Registered() {
-		return fmt.Errorf("there is no registered member cluster %q; those of --cluster are changed in the "+
+		return fmt.Errorf("there is no registered member cluster %q; a cluster from --cluster is changed in the "+
 			"configuration of the replicas", cluster)
 	}
 	change(&entry)

@@ -158,7 +158,7 @@ func (e *Edge) Start(run loop.Starter) error {
 		e.registry.KeepFollowing(ctx, c)
 		return nil
 	})
-	run("comparing endpoints with those of the group", endpoints.Run)
+	run("comparing endpoints with the group's endpoints", endpoints.Run)
 	if e.InPod {
 		run("following the authorities of the group", e.keys.Follow)
 		run("publishing the authority of the admin port", e.publishAuthority)

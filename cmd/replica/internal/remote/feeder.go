@@ -75,7 +75,8 @@ const edgeTimeout = 10 * time.Second
 
 func checkEdge(p enroll.Pod) error {
 	if p.Namespace != registration.Namespace || p.ServiceAccount != edgeAccount {
-		return fmt.Errorf("%w: service account %s/%s is not that of edge replicas, %s/%s", enroll.ErrDenied, p.Namespace,
+		return fmt.Errorf("%w: service account %s/%s is not the account of edge replicas, "+
+			"%s/%s", enroll.ErrDenied, p.Namespace,
 			p.ServiceAccount, registration.Namespace, edgeAccount)
 	}
 	return nil
@@ -138,7 +139,8 @@ func (f *Feeder) checkVoter(cluster string, p enroll.Pod) error {
 			enroll.ErrDenied, cluster, cluster)
 	}
 	if p.Namespace != registration.Namespace || p.ServiceAccount != registration.VoterAccount {
-		return fmt.Errorf("%w: service account %s/%s is not that of voters, %s/%s", enroll.ErrDenied, p.Namespace,
+		return fmt.Errorf("%w: service account %s/%s is not the account of voters, "+
+			"%s/%s", enroll.ErrDenied, p.Namespace,
 			p.ServiceAccount, registration.Namespace, registration.VoterAccount)
 	}
 	return nil

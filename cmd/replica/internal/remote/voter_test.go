@@ -58,8 +58,8 @@ func TestWhoGetsTheKeysOfTheGroup(t *testing.T) {
 		{"the voter of a cluster that may have one", "east", "fleetgate-system/fleetgate-voter", ""},
 		{"a voter that was not requested", "west", "fleetgate-system/fleetgate-voter", "fleetgate cluster voter west"},
 		{"a voter of an unknown cluster", "north", "fleetgate-system/fleetgate-voter", "no voter may run"},
-		{"an edge replica", "east", "fleetgate-system/fleetgate-edge", "is not that of voters"},
-		{"the account of another namespace", "east", "shop/fleetgate-voter", "is not that of voters"},
+		{"an edge replica", "east", "fleetgate-system/fleetgate-edge", "is not the account of voters"},
+		{"the account of another namespace", "east", "shop/fleetgate-voter", "is not the account of voters"},
 	} {
 		token := filepath.Join(t.TempDir(), "token")
 		replicatest.WriteFile(t, token, c.token)

@@ -66,7 +66,7 @@ func (p *Pipeline) HandleOwner(m Owning) func(context.Context, string, []byte) (
 		}
 		var clusters []string
 		if err := json.Unmarshal(body, &clusters); err != nil {
-			return nil, fmt.Errorf("decoding a question to an owner: %w", err)
+			return nil, fmt.Errorf("decoding a request to a shard's owner: %w", err)
 		}
 		following, theirs := m.Following()
 		return p.answer(byCluster(shards).in(clusters), byCluster(following).in(clusters), max(index, theirs))

@@ -66,7 +66,8 @@ func (p *Pipeline) Spread(ctx context.Context, g *group.Group) error {
 			return
 		}
 		if n := p.server.Shed(s.surplus(own, proxyCounts(ctx, g))); n > 0 {
-			p.log.Info("this replica has more than its share of proxies, and sends some to the others", "proxies", n)
+			p.log.Info("this replica has more than its share of proxies, and sends some to other "+
+				"replicas", "proxies", n)
 		}
 	})
 	return nil

@@ -70,7 +70,7 @@ func (m *Membership) Unready() error {
 		return err
 	}
 	if s := m.Standing.Standing(); s.Behind {
-		return fmt.Errorf("this replica is behind the others: %w", s.Trouble)
+		return fmt.Errorf("this replica is behind the other replicas: %w", s.Trouble)
 	}
 	return nil
 }

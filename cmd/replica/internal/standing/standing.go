@@ -166,7 +166,7 @@ func (m *Monitor) store(s Standing) {
 	defer m.mu.Unlock()
 	switch was := m.last.Referral; {
 	case s.Referral.Patience > was.Patience || s.Referral.Reason != "" && was.Reason == "":
-		m.Log.Warn("this replica sends its proxies to the others", "why", s.Referral.Reason)
+		m.Log.Warn("this replica sends its proxies to other replicas", "why", s.Referral.Reason)
 	case s.Referral.Reason == "" && was.Reason != "":
 		m.Log.Info("this replica takes proxies again", "current", s.Trouble == nil)
 	}

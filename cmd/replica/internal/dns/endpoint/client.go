@@ -65,9 +65,10 @@ func (c *Client) Follow(ctx context.Context, observe Observer, report func(error
 func withRemedy(err error) error {
 	switch {
 	case apierrors.IsNotFound(err):
-		return errors.New("the home cluster has no CRD dnsendpoints.externaldns.k8s.io: install that of external-dns")
+		return errors.New("the home cluster has no CRD dnsendpoints.externaldns.k8s.io: install the CRD of " +
+			"external-dns")
 	case apierrors.IsForbidden(err):
-		return fmt.Errorf("%w: check that the Role fleetgate-home is that of this release", err)
+		return fmt.Errorf("%w: check that the Role fleetgate-home comes from this release", err)
 	}
 	return err
 }
