@@ -1278,7 +1278,8 @@ spec:
                 x-kubernetes-validations:
                 - message: set either oidc or forward
                   rule: '!has(self.oidc) || !has(self.forward)'
-                - message: an optional token cannot be combined with another authentication method
+                - message: an optional token cannot be combined with another authentication
+                    method
                   rule: '!has(self.jwt) || !has(self.jwt.optional) || !self.jwt.optional
                     || !(has(self.oidc) || has(self.basic) || has(self.apiKey) ||
                     has(self.forward))'
