@@ -53,7 +53,7 @@ func accessEntry(g *feature.Guard, section string) record.Attached {
 	}
 	if len(g.Problems) > 0 {
 		p := unresolved(reasonInvalidPolicy, fmt.Sprintf(
-			"AccessPolicy %s cannot be enforced, so nobody may enter: %s", g.Policy.Name, g.Problems[0].Message))
+			"AccessPolicy %s cannot be enforced, so all requests are denied: %s", g.Policy.Name, g.Problems[0].Message))
 		out.Guard.Problem = new(p.CausedBy(record.CodePolicyInvalid, g.Policy.AsCause()))
 		return out
 	}
@@ -98,7 +98,8 @@ func blocksAcceptance(p record.Problem) bool {
 
 func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
 	if t.Group != gatewayv1.GroupName {
-		return attach.NotFound("target %s is no Gateway, ListenerSet or route: name one of these", t)
+		return attach.NotFound("target %s is not a Gateway, a ListenerSet or a route: name an object of one of these "+
+			"kinds", t)
 	}
 	problem := checkSectionExists(v, p.Object.Namespace, t)
 	if problem != nil && v.checksMissingSections(t) && v.mayDeny(p) && absentTarget(v, p.Object.Namespace, t) == nil {

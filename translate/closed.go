@@ -67,7 +67,7 @@ func withNotEnforced(problems []record.Problem, why string) []record.Problem {
 	others := slices.DeleteFunc(slices.Clone(problems), func(p record.Problem) bool {
 		return p.Reason == record.ReasonNotEnforced
 	})
-	return append(others, unresolved(record.ReasonNotEnforced, "nobody may enter, because "+why))
+	return append(others, unresolved(record.ReasonNotEnforced, "all requests are denied, because "+why))
 }
 
 func failClosedRoute(r record.Route, all bool, why string) record.Route {

@@ -25,7 +25,7 @@ func withBarred(conditions []metav1.Condition, listeners []*listener, generation
 	}
 	why := listeners[at].guard.problems[0]
 	return append(conditions, condition(kind, false, why.Reason,
-		Limit(fmt.Sprintf("listener %q is closed: %s", listeners[at].Name, why.Message)), generation))
+		Limit(fmt.Sprintf("listener %q fails closed: %s", listeners[at].Name, why.Message)), generation))
 }
 
 // closing returns why the listeners of a route deny its requests, or nil if they do not. The message omits why a

@@ -237,7 +237,7 @@ func gapIfNotAccepted(p *record.Policy) *policyGap {
 	}
 	if p.Object.Kind == record.AccessPolicy &&
 		(reason == record.ReasonNotEnforced || reason == string(gatewayv1.PolicyReasonInvalid)) {
-		message = "its targets admit nobody: " + message
+		message = "its targets deny all requests: " + message
 	}
 	return &policyGap{reason: reason, message: message}
 }

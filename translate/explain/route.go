@@ -243,7 +243,7 @@ func (t *trace) whyDirectResponse(r *routev3.Route, status int, q Request) strin
 // whyRuleResponds returns why a rule sends a direct response.
 func (t *trace) whyRuleResponds(o routeOrigin, r *routev3.Route) string {
 	if strings.Contains(r.Name[strings.LastIndex(r.Name, "/"):], "policy-") && len(r.TypedPerFilterConfig) > 0 {
-		return "the path belongs to the login of its AccessPolicy, which answers valid requests before that"
+		return "the path belongs to the OIDC login of its AccessPolicy, which answers valid requests before that"
 	}
 	return t.ruleProblem(o.key, o.rule)
 }

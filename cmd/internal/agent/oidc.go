@@ -68,7 +68,7 @@ func (p *providers) newOIDCRequest(r *request) (*oidcRequest, error) {
 	v := &oidcRequest{request: r, now: p.now().UnixMilli()}
 	err := json.Unmarshal(r.settings, &v.Settings)
 	if err != nil || r.secret == nil {
-		return nil, errors.New("the question about a login is incomplete")
+		return nil, errors.New("the OIDC auth check is incomplete")
 	}
 	if v.client, err = parseOnce(r.secret, p.parseClient); err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func (t *authCache) clear(slot uint16) {
 	// The page was written before, so this write allocates no memory. If it fails anyway, the panic ends Envoy along
 	// with this process, so that Envoy cannot reuse a revoked result.
 	if err := t.write(slot, 0, strings.Repeat("\x00", ticketBytes)); err != nil {
-		panic("a ticket cannot be revoked: " + err.Error())
+		panic("a cached auth result cannot be revoked: " + err.Error())
 	}
 	delete(t.entries, slot)
 	delete(h.secret.slots, slot)

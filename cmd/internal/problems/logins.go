@@ -54,7 +54,7 @@ func RemovedPasswordFinding(state *assemble.State, cluster string, guards []reco
 		if removesPassword(state, basicAuth[i-1].Key(cluster)) && !hasSetting(basicAuth[i], "satisfy") {
 			return errorFinding(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
 				"CredentialsRemoved", fmt.Sprintf("it asks for a password that AccessPolicy %s/%s has checked and "+
-					"removed, so it admits nobody: set forwardCredentials there, or keep only one of the two",
+					"removed, so it denies all requests: set forwardCredentials there, or keep only one of the two",
 					first.Namespace, first.Name))
 		}
 	}

@@ -94,7 +94,7 @@ type Guard struct {
 // Compile compiles the policy. It reads the fields from Cluster to ReportOnly, and fills in the other fields.
 func (g *Guard) Compile() {
 	if g.Spec.Public {
-		g.describe("public", "everybody may enter")
+		g.describe("public", "all requests are allowed")
 	}
 	for _, c := range accessFeatures {
 		if err := cmp.Or(c.add(g), g.err); err != nil {

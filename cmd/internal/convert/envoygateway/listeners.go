@@ -175,8 +175,8 @@ func (c *converter) earlyHeaderDenyReason(l *listener, p *clientPolicy) string {
 	for _, name := range changedHeaders(p.requestHeaders) {
 		uses := func(r *route) bool { return r.matchesOnHeader(name) || c.policiesUseHeader(r, l, name) }
 		if slices.ContainsFunc(l.routes, uses) {
-			p.root().at("headers.earlyRequestHeaders").recordLoss("a rule changes headers after its match and its " +
-				"checks, and these use " + name + ". Let them use a header that clients may send")
+			p.root().at("headers.earlyRequestHeaders").recordLoss("a rule changes headers only after its match and " +
+				"its checks, which use " + name + ". Let them use a header that clients may send")
 			return "clients of the listener " + l.name + " could choose the header " + name
 		}
 	}

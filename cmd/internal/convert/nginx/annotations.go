@@ -209,8 +209,8 @@ var annotations = []tableEntry{
 	{"cors-allow-methods cors-allow-headers cors-expose-headers cors-allow-credentials cors-max-age", exact, "",
 		"the CORS filter. The origin `*` gets no credentials, which browsers refuse from nginx too"},
 	{"custom-headers", exact, "", "ResponseHeaderModifier, with the ConfigMap's present content"},
-	{"custom-http-errors", different, "", "these responses get a plain page in place of that of the default " +
-		"backend. Put your own into errorPages"},
+	{"custom-http-errors", different, "", "these responses get a plain page in place of the default backend's page. " +
+		"Put your own into errorPages"},
 	{"disable-proxy-intercept-errors", exact, "false", "no errorPages"},
 	{"proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to", lost, "off", setInBackendNote},
 	{"proxy-buffering proxy-request-buffering", noEffect, "off", "Envoy streams bodies, so a slow client holds its " +

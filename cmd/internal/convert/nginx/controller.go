@@ -86,7 +86,8 @@ func (c *conversion) findConfigMap(named string) (convert.Object, error) {
 			(!hasControllerLabels(o) || !strings.HasSuffix(o.GetName(), "-controller"))
 	})
 	if len(all) > 1 {
-		return convert.Object{}, fmt.Errorf("both %s and %s may be that of ingress-nginx. Name one with --configmap",
+		return convert.Object{}, fmt.Errorf("both %s and %s may be the ConfigMap of ingress-nginx. Name one with "+
+			"--configmap",
 			all[0], all[1])
 	}
 	return append(all, convert.Object{})[0], nil

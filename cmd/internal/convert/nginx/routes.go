@@ -137,7 +137,7 @@ func (s *server) checkPassthrough(ing *ingress) {
 		return
 	}
 	if ing.controller.blocklists != nil {
-		ing.deny("ssl-passthrough", "a stream cannot pass the Gateway's rules for block-user-agents or "+
+		ing.deny("ssl-passthrough", "an L4 route cannot enforce the Gateway's rules for block-user-agents or "+
 			"block-referers. Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {

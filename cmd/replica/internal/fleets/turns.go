@@ -65,7 +65,7 @@ func (m *Manager) reportProgress(_ context.Context, clusters []string) (map[stri
 
 func (m *Manager) acceptTurns(_ context.Context, q grantRequest) (none call.Empty, _ error) {
 	if q.Term < m.Term() {
-		return none, errors.New("the turns are those of a former leader")
+		return none, errors.New("the stages of the rollout come from a former leader")
 	}
 	for _, t := range q.Turns {
 		granted := fleet.Turn{Fleets: map[[2]string]bool{}, Start: t.Start}

@@ -212,7 +212,7 @@ func (c coverage) summary(p *record.GlobalPolicy) string {
 		text += fmt.Sprintf(". Routes that rewrite paths after its rules: %d", c.rewritingRoutes)
 	}
 	if h := p.Attached.Guard.Headers; h != nil && len(h.Reads) > 0 {
-		text += ". It sees headers as clients send them, before any login sets one"
+		text += ". It sees headers as clients send them, before authentication sets any"
 	}
 	if len(c.eastWest) > 0 {
 		text += ". It does not apply to the east-west listeners of " + joinAtMost(c.eastWest, ", ", 10)

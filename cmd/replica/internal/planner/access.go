@@ -28,7 +28,7 @@ func lostAccess(before, after requestTrace) (out []string) {
 		c := policyChange{p, before, after}
 		same := c.successor()
 		if p.Guard.Problem != nil && same == nil {
-			out = append(out, p.String()+", which admits nobody today")
+			out = append(out, p.String()+", which denies all requests today")
 		}
 		lost := append(c.lostRules(), c.lostHeaderTrust(same)...)
 		if same == nil || !p.equals(*same) {

@@ -69,7 +69,7 @@ func (p *Pipeline) HandleOwner(m ShardOwner) func(context.Context, string, []byt
 		}
 		var clusters []string
 		if err := json.Unmarshal(body, &clusters); err != nil {
-			return nil, fmt.Errorf("decoding a question to an owner: %w", err)
+			return nil, fmt.Errorf("decoding a request to a shard's owner: %w", err)
 		}
 		following, theirs := m.Following()
 		return p.encodeOwnerAnswer(byCluster(shards).inClusters(clusters), byCluster(following).inClusters(clusters),

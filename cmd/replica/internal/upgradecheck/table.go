@@ -33,8 +33,8 @@ var changeTable = []change{
 		"memory, give it a hash by its own cookie first.",
 		func(all recordSource, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
 	{format.SharedPorts, "The address lists of a namespace's TLSRoutes may count as 10,000 ranges on one port of " +
-		"another namespace's Gateway, and the routes beyond that admit nobody. An allowed range counts as its " +
-		"prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsRanges},
+		"another namespace's Gateway, and the routes beyond that deny all connections. An allowed range counts as " +
+		"its prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsRanges},
 	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
 		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", disablesHTTP3},
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
