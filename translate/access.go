@@ -80,7 +80,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 	problems := v.compileAccess(p).Problems
 	out.Problems = slices.Concat(out.Problems, problems, v.compileAccess(p).Warnings, missingRateLimitService(v, p))
 	if len(problems) > 0 && !slices.ContainsFunc(problems, blocksAcceptance) {
-		result := "nobody may enter its targets"
+		result := "all requests to its targets are denied"
 		if v.isReportOnly(p) {
 			result = "it reports nothing"
 		}
@@ -103,7 +103,7 @@ func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Prob
 	}
 	problem := checkSectionExists(v, p.Object.Namespace, t)
 	if problem != nil && v.checksMissingSections(t) && v.mayDeny(p) && absentTarget(v, p.Object.Namespace, t) == nil {
-		problem.Message += "; until then, its parts without an AccessPolicy of their own admit nobody"
+		problem.Message += "; until then, its parts without an AccessPolicy of their own deny all requests"
 		problem.Code = record.CodeSectionNotFound
 	}
 	return problem

@@ -102,8 +102,8 @@ func (v *view) findMissingSection(all attach.Candidates, target attach.Target, s
 		for _, t := range p.Targets {
 			if t.WithoutSection() == target.WithoutSection() && t.Section != "" && !slices.Contains(sections, t.Section) &&
 				v.mayDeny(p) {
-				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
-					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
+				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("all requests are denied, because AccessPolicy %s "+
+					"is for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
 				return &missingSection{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
 					fmt.Sprintf(frozen.MissingSection, p.Object.Name, t.Kind, t.Name, t.Section)}
 			}

@@ -29,7 +29,7 @@ func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (re
 	case filterkind.RefersToKind(f, kindAccess): // readPolicies has already attached the policy.
 		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
 			return reasonInvalidPolicy, r.missingFilterError(kindAccess, string(ref.Name),
-				fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it", ref.Name))
+				fmt.Errorf("AccessPolicy %s does not exist, so all requests are denied: create it", ref.Name))
 		}
 		return "", nil
 	default:

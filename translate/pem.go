@@ -29,7 +29,7 @@ func whyUnusable(crt, key []byte) string {
 		return fmt.Sprintf("tls.key belongs to certificate %d of tls.crt, which must come first: put it before its "+
 			"issuers", leaf+1)
 	case leaf == 0:
-		return "tls.key holds several keys, and the first is not the certificate's: remove the others"
+		return "tls.key holds several keys, and the first is not the certificate's: remove the other keys"
 	case indexOfMatchingCert(strayCerts, strayKeys) >= 0:
 		return "tls.crt and tls.key are swapped: put the certificate into tls.crt, and the key into tls.key"
 	case indexOfMatchingCert(certs, strayKeys) >= 0:

@@ -68,8 +68,8 @@ func (r *ruleCompiler) addReports(a *action) {
 		case attached.Guard.Idle != "":
 			r.policies.addForRule(attached, r.index)
 		case a.usedSlots()+len(g.Stages) > envoy.RouteSlots:
-			r.policies.ensureEntry(attached).Guard.Idle = "a rule has too few steps left for it, so it reports nothing " +
-				"there: let it target the Gateway, or remove another policy"
+			r.policies.ensureEntry(attached).Guard.Idle = "a rule has no filter slot left for the policy, so it " +
+				"reports nothing there: let it target the Gateway, or remove another policy"
 		case r.spec.reported.spend(g.regexCost*r.envoyRouteCount(a)) != nil:
 			r.policies.ensureEntry(attached).Guard.Idle = "it reports nothing in a rule, because " + msgTooManyRegexCopies
 		default:

@@ -151,7 +151,7 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	binding := inv.Tx == tree.Tx
 	switch {
 	case inv.Tx != sequence:
-		return nil, damageError("the inventory is that of another transaction")
+		return nil, damageError("the inventory belongs to another transaction")
 	case level[0] <= format.Newest:
 	case stored == nil || binding && inv.Level != int(level[0]): // Every newer release writes an inventory.
 		return nil, damageError(fmt.Sprintf("the format level has become %d", level[0]))

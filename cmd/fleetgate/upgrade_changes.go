@@ -19,8 +19,8 @@ const upgradeChangesTimeout = time.Minute
 
 // errChangesUnknown means that the replicas are too old to list the changes in this release.
 var errChangesUnknown = errors.New("the objects that this release answers differently can be named once all replicas " +
-	"run it: run fleetgate check again then. " +
-	"Those changes wait for fleetgate upgrade finish; the manual lists the ones that come at once")
+	"run it: run fleetgate check again then. The changes wait for fleetgate upgrade finish; the manual lists the " +
+	"changes that come at once")
 
 // fetchUpgradeChanges returns the changes in behaviour that finishing the upgrade causes for the objects of all member
 // clusters.

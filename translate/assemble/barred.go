@@ -38,8 +38,8 @@ func (g *gateway) closing(route record.Key, bindings []binding) *record.Problem 
 	for _, b := range bindings {
 		if l := b.listener; l.failsClosed() {
 			p := routeDeniedProblem(record.ReasonNotEnforced,
-				fmt.Sprintf("listener %q admits nobody, because an AccessPolicy "+
-					"cannot be enforced; see the conditions of that listener", l.Name))
+				fmt.Sprintf("listener %q denies all requests, because an AccessPolicy cannot be enforced; see the "+
+					"conditions of that listener", l.Name))
 			return new(p.CausedBy(record.CodeListenerClosed, g.causeOf(l.set, l.Name)))
 		}
 	}

@@ -60,7 +60,7 @@ func (g *listenerFilters) prependHeaderRemoval(stages [][]byte, names []string) 
 		stage, err = envoy.Marshal(first)
 	}
 	if err != nil {
-		g.close(notEnforcedProblem("nobody may enter, because forged headers cannot be removed: " + err.Error()))
+		g.close(notEnforcedProblem("all requests are denied, because forged headers cannot be removed: " + err.Error()))
 	}
 	return slices.Insert(stages, 0, stage)
 }

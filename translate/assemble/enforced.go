@@ -322,12 +322,13 @@ func (g *gateway) gapInListeners(owner *listenerSet, policy record.Object, secti
 		if l.failsClosed() && (policy.Kind != record.AccessPolicy || slices.ContainsFunc(l.guard.policies.access, has)) {
 			why := l.guard.problems[0]
 			return &policyGap{reason: record.ReasonNotEnforced, code: why.Code, cause: why.Cause,
-				message: fmt.Sprintf("listener %q is closed: %s", l.Name, why.Message)}
+				message: fmt.Sprintf("listener %q fails closed: %s", l.Name, why.Message)}
 		}
 		if l.guard != nil && l.guard.crowded && slices.ContainsFunc(l.guard.policies.access,
 			func(a *record.Attached) bool { return has(a) && a.Guard.Reports }) {
-			return &policyGap{reason: ReasonNotServed, code: codeNotReporting, message: fmt.Sprintf("listener %q has too "+
-				"few steps left for it, so it reports nothing there: remove another policy or a filter", l.Name)}
+			return &policyGap{reason: ReasonNotServed, code: codeNotReporting, message: fmt.Sprintf("listener %q has "+
+				"no filter slot left for the policy, so it reports nothing there: remove another policy or a "+
+				"filter", l.Name)}
 		}
 		if why := gapInHeaders(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
 			return why

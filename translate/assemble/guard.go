@@ -99,7 +99,7 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	}
 	if first+len(stages) > envoy.ListenerSlots {
 		out.close(notEnforcedProblem(
-			"nobody may enter, because it has too many filters beside its AccessPolicies: remove some"))
+			"all requests are denied, because it has too many filters beside its AccessPolicies: remove some"))
 	}
 	out.filters = envoy.InListenerSlots(first, stages)
 	for _, a := range p.traffic {
@@ -127,7 +127,8 @@ func (p listenerPolicies) fitInSlots(own *record.Filters) bool {
 	return taken <= envoy.ListenerSlots
 }
 
-const msgDeniedUntilNewest = "nobody may enter until the newest version, which restricts access otherwise, is served"
+const msgDeniedUntilNewest = "all requests are denied until the newest version, which has other access restrictions, " +
+	"is served"
 
 func notEnforcedProblem(message string) record.Problem {
 	return record.Problem{Condition: "ResolvedRefs", Reason: record.ReasonNotEnforced, Message: message, Rule: -1}

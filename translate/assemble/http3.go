@@ -63,7 +63,7 @@ func (g *gateway) decideHTTP3(p *port) http3Support {
 			message: "QUIC cannot reach the TLS listeners of this port; give them another one"}
 	case p.servedByProtocol[protocolHTTPS] > g.http3UpTo:
 		return http3Support{forGateway: true, reason: reasonTooManyListeners, message: fmt.Sprintf(
-			"the port has more than %d HTTPS listeners, so only those of the Gateway itself have HTTP/3", g.http3UpTo)}
+			"the port has more than %d HTTPS listeners, so only the Gateway's own listeners have HTTP/3", g.http3UpTo)}
 	default:
 		return v
 	}

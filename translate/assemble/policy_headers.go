@@ -153,8 +153,8 @@ func (t *headerState) applyCheck(rule int, c headerplan.Check) (out []headerProb
 	}
 	for _, name := range c.Removes {
 		if t.changed[name].whyRemoved == "" || !c.Skippable {
-			t.changed[name] = headerChange{c.Name + " removes it after the login: name a header that the login sets, " +
-				"or set its forwardCredentials or forwardToken", c.Skippable}
+			t.changed[name] = headerChange{c.Name + " removes it after authentication: name a header that " +
+				"authentication sets, or set its forwardCredentials or forwardToken", c.Skippable}
 		}
 	}
 	t.recordChange("", c.Sets...)

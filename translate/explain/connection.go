@@ -119,7 +119,7 @@ func (t *trace) traceConnection() {
 		return
 	}
 	if l.GetUdpListenerConfig().GetQuicOptions() != nil {
-		t.closeConnection("the port expects HTTP/3, whose routes are those of https:// with the same port")
+		t.closeConnection("the port expects HTTP/3, which has the same routes as https:// on that port")
 		return
 	}
 	if t.isEastWest() {

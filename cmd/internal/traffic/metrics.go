@@ -39,7 +39,8 @@ var (
 		"TLS handshake, or with an error of TLS.", []string{"port"}, causeLabel)
 	omittedBackends = newDesc("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
 
-	routeRequests = newDesc("route_requests_total", "Requests of a route, including those that Envoy answered itself.",
+	routeRequests = newDesc("route_requests_total", "Requests of a route, including requests that Envoy answered "+
+		"itself.",
 		matchLabels, backendLabels, []string{"code", "grpc_status"})
 	routeDuration = newDesc("route_request_duration_seconds", "Time from the first byte of a request to the end of "+
 		"its response.", matchLabels)

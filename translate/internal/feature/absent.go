@@ -29,9 +29,9 @@ func checkAbsentClaims(g *Guard) error {
 		names := comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denyingRules(g.Spec)})
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		if len(names) > 0 {
-			g.addNotice("rules", fmt.Sprintf("a token or session without the claim "+
-				"%.200s is not denied, so nobody is if the provider does not send it: set absentClaims to Match to "+
-				"deny them, or to Ignore", strings.Join(names, " or ")))
+			g.addNotice("rules", fmt.Sprintf("a token or session without the claim %.200s is not denied, so the rule "+
+				"denies nobody if the provider does not send the claim: set absentClaims to Match to deny them, or "+
+				"to Ignore", strings.Join(names, " or ")))
 		}
 	}
 	return nil

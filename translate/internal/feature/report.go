@@ -39,7 +39,8 @@ func checkMode(g *Guard) error {
 		return errors.New("public, oidc and forward cannot report: remove that field, or the mode")
 	}
 	if readsIdentityHeader(g.Spec) {
-		return errors.New("a reporting login sets no header, so no rule or limit can read one: use a claim instead")
+		return errors.New("in Report mode, authentication sets no headers, so no rule or limit can read them: use a " +
+			"claim instead")
 	}
 	g.wouldSetHeaders = IdentityHeaders(&v1alpha1.AccessPolicySpec{Authentication: g.Spec.Authentication})
 	g.Spec = g.Spec.DeepCopy()

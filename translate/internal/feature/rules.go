@@ -43,8 +43,8 @@ func addRules(g *Guard) error {
 		g.Rules = append(g.Rules, g.newAccessRule(allows, c, rule.Match, ""))
 	}
 	if len(allowing) == 0 {
-		g.addNotice("rules", "none allows, so they admit nobody: to admit the "+
-			"requests that no rule denies, end them with {action: Allow}")
+		g.addNotice("rules", "no rule has the action Allow, so all requests are denied: to allow the requests that "+
+			"no rule denies, end the list with {action: Allow}")
 	}
 	g.describe("rules", strings.Join(texts, "; "))
 	g.addFilters(g.userFlagFilter(ruleFlag, numbers))

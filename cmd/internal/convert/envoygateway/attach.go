@@ -87,9 +87,10 @@ func (c *converter) selectedTargets(f field) (targets []ref) {
 	f.at("namespaces.from").ignore("Same")
 	everywhere := !slices.Contains([]string{"", "Same"}, f.at("namespaces.from").peek())
 	if everywhere {
-		f.at("namespaces").markLost("a policy applies in its own namespace. Copy it into the others")
+		f.at("namespaces").markLost("a policy applies in its own namespace. Copy it into the other namespaces")
 	}
-	f.markDifferent("the objects that match now are named. One that gets these labels later is not covered")
+	f.markDifferent("the policy names the objects that match now. An object that gets these labels later is not " +
+		"covered")
 	for _, o := range c.in.All(convert.GatewayGroup, kind) {
 		if (o.GetNamespace() == f.object.GetNamespace() || everywhere && f.denyReason != "") &&
 			c.knownTargets[refTo(o).String()] && selector.Matches(labels.Set(o.GetLabels())) {

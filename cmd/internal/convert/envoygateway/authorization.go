@@ -134,7 +134,7 @@ func expressibleRules(rules []field, allowsRest bool) []field {
 	}
 	for _, rule := range rules {
 		if isForeign(rule) {
-			rule.markLostNoDeny("it admits nobody: " + ruleConditionsRemedy)
+			rule.markLostNoDeny("it denies all requests: " + ruleConditionsRemedy)
 		}
 	}
 	return rest

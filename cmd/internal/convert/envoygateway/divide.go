@@ -74,7 +74,7 @@ func (w ruleWriter) selectorProblem(selectors []match, listeners []*listener) st
 		for _, name := range slices.Sorted(maps.Keys(selector.Headers)) {
 			if slices.ContainsFunc(listeners,
 				func(l *listener) bool { return w.securityUsesHeader(w.route, l, name) }) {
-				return "a login may set the header " + name + " after a rule has been chosen"
+				return "authentication may set the header " + name + " after a rule has been chosen"
 			}
 		}
 	}

@@ -29,7 +29,8 @@ func (c *converter) mergeGateways(parents []*parent) {
 			continue
 		}
 		if first := hosts[g.class]; first != nil {
-			c.out.NotesFor(g.Object).NotConverted("", "it gets a load balancer of its own, instead of that of "+
+			c.out.NotesFor(g.Object).NotConverted("", "it gets a load balancer of its own, instead of the load "+
+				"balancer of "+
 				first[0].String()+", because "+c.mergeProblem(first[0], g))
 		}
 		hosts[g.class] = append(hosts[g.class], g)

@@ -91,7 +91,8 @@ func (c *converter) writeParentAccess(p *parent, denial string) {
 				c.unusedName("AccessPolicy", p.GetNamespace(), inherited.object.GetName(), l.name),
 				mergeMaps(inherited.l4AccessSpec(l), Map{"targetRefs": []Map{p.targetRef(l.name)}}))
 		case ofGateway && !p.gateway.policiesOnRoutes && inherited.wouldBlockL4(l):
-			c.out.NotesFor(p.Object).NotConverted("spec.listeners", l.name+" admits nobody, since streams cannot pass "+
+			c.out.NotesFor(p.Object).NotConverted("spec.listeners", l.name+" denies all connections, since L4 routes "+
+				"cannot enforce "+
 				inherited.String()+" of its Gateway. Move it to the Gateway, and convert again")
 		case p.mergedGateways != nil:
 			c.writeSectionAccess(p, cmp.Or(s, whole), l.name)

@@ -89,7 +89,8 @@ func (c *converter) convertProxy(into *gatewayClass, proxy ref, merges bool) {
 	spec.at("mergeType").take()
 	if merges {
 		into.mergeGateways = spec.at("mergeGateways")
-		into.mergeGateways.markDifferent("the oldest Gateway keeps its kind, and the others become its ListenerSets")
+		into.mergeGateways.markDifferent("the oldest Gateway keeps its kind, and the other Gateways become its " +
+			"ListenerSets")
 	} else {
 		spec.at("mergeGateways").markNoEffect("only the EnvoyProxy of a GatewayClass merges Gateways")
 	}

@@ -40,7 +40,8 @@ func (c *converter) convertSecurity(o convert.Object) (*securityPolicy, field) {
 	tokens, _ := methods["jwt"].(Map)
 	s.access = compactOrNil(mergeMaps(Map{"authentication": compactOrNil(methods)}, authorization(spec.at("authorization"), tokens)))
 	if len(methods) > 1 {
-		spec.markLost("an AccessPolicy demands one way to authenticate. Write one for each, and name them in the rules")
+		spec.markLost("an AccessPolicy requires one authentication method. Write a policy for each method, and name " +
+			"them in the rules")
 	} else if s.access != nil && s.denyReason == "" {
 		spec.validate("AccessPolicy", s.accessSpec(placeholderServer()))
 	}

@@ -13,8 +13,8 @@ import (
 
 const (
 	serverSettingsRemedy = "connections to it have Fleetgate's settings"
-	oneIssuerRemedy      = "the issuers of an AccessPolicy differ only in audiences and keys, and a login has one. " +
-		"Give each its own route"
+	oneIssuerRemedy      = "the issuers of an AccessPolicy differ only in audiences and keys, and OIDC has one " +
+		"issuer. Give each issuer its own route"
 )
 
 // chooseJWTProvider returns the JWT provider whose claims the authorization rules check, or else the first provider.
@@ -199,7 +199,7 @@ func (s *securityPolicy) oidc(f, jwt field) Map {
 	markServerLost(f.at("provider"))
 	f.at("resources").markLostNoDeny("the provider is asked for no resource. " +
 		"Configure the audience of the client there")
-	const either = "a policy has either a login or tokens. Give clients with tokens a rule that matches the header " +
+	const either = "a policy has either OIDC or JWT. Give clients with tokens a rule that matches the header " +
 		"Authorization"
 	if valueAt(f.root().value, "authorization") == nil {
 		f.at("passThroughAuthHeader").markLostNoDeny(either)
@@ -239,7 +239,7 @@ func sessionClaims(oidc, jwt field) []Map {
 		return nil
 	}
 	if issuer := p.at("issuer").text(); issuer != "" && issuer != oidc.at("provider.issuer").peek() {
-		p.markLost("a policy has either a login or tokens. Write one for each")
+		p.markLost("a policy has either OIDC or JWT. Write a policy for each")
 	}
 	if audiences := p.at("audiences"); slices.Contains(audiences.texts(), oidc.at("clientID").peek()) {
 		audiences.take()

@@ -135,7 +135,8 @@ var annotations = []tableEntry{
 	{"modsecurity-snippet stream-snippet", denies, "", unknownSnippetNote},
 
 	// TLS with clients.
-	{"ssl-passthrough", exact, "", "a TLS listener and a TLSRoute. If the host also has a login, it denies"},
+	{"ssl-passthrough", exact, "", "a TLS listener and a TLSRoute. If the host also requires authentication, the " +
+		"route denies all connections"},
 	{"ssl-ciphers", different, "", ownGatewayNote + ". Suites that Envoy lacks are left out"},
 	{"ssl-prefer-server-ciphers", noEffect, "true", "Envoy always prefers its own order"},
 	{"auth-tls-secret", different, "", ownGatewayNote + ". The handshake fails where nginx answers 400, chains of " +

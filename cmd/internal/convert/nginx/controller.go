@@ -202,7 +202,7 @@ func (k *controller) tlsSettings() Map {
 		tls["maxVersion"] = "1.2"
 	}
 	if slices.Contains(versions, "TLSv1") || slices.Contains(versions, "TLSv1.1") {
-		k.markLost("ssl-protocols", "clients need TLS 1.2. To admit older ones, set tls in the EnvoyFleet")
+		k.markLost("ssl-protocols", "clients need TLS 1.2. To allow older versions, set tls in the EnvoyFleet")
 	}
 	if suites := cipherSuites(k.settings); len(suites) > 0 {
 		tls["cipherSuites"] = suites

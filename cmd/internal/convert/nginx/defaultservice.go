@@ -60,8 +60,8 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 	case to == nil || g.tlsProfile != tlsProfile{} || slices.ContainsFunc(g.ingresses, (*ingress).servesAllHosts):
 		return
 	case k.serverSnippet.localReply != nil || k.serverSnippet.locations != nil || k.locationSnippet.localReply != nil:
-		k.markLost(defaultServiceFlag, "the ConfigMap answers some requests for other hosts, so all of these "+
-			"get an empty 404. Add a route without hostnames")
+		k.markLost(defaultServiceFlag, "the ConfigMap answers some requests for other hosts, so all requests for "+
+			"other hosts get an empty 404. Add a route without hostnames")
 		return
 	}
 	from := &ingress{namespace: to.namespace}

@@ -94,8 +94,8 @@ func (ing *ingress) dnsSkipAnnotations() map[string]string {
 func (ing *ingress) reportDNSTarget(key string) {
 	switch {
 	case slices.ContainsFunc(ing.servers, func(s *server) bool { return s.gateway.mixedDNSTargets && s.http == nil }):
-		ing.notes.NotConverted(key, "external-dns reads it from the Gateway, whose Ingresses differ in "+
-			"it. Convert those with the same target to a Gateway of their own, or create a DNSEndpoint")
+		ing.notes.NotConverted(key, "external-dns reads it from the Gateway, whose Ingresses differ in it. Convert "+
+			"the Ingresses with the same target to a Gateway of their own, or create a DNSEndpoint")
 	case slices.ContainsFunc(ing.servers, func(s *server) bool { return s.http != nil }):
 		ing.notes.Different(key, "it is on a ListenerSet, so external-dns needs --gateway-listener-sets and the "+
 			"source gateway-httproute to read it. Other routes for port 80 of the host, such as the routes of "+

@@ -80,7 +80,7 @@ func (all headerEdits) mergeByName() (out headerEdits) {
 		case out[i].value == "":
 			out[i].value = e.value
 		case strings.EqualFold(e.name, "Set-Cookie") || len(out[i].value+", "+e.value) > maxHeaderValue:
-			e.source.markLost(e.key, "a filter adds one line of "+e.name+". Send the others from the backend")
+			e.source.markLost(e.key, "a filter adds one line of "+e.name+". Send the other headers from the backend")
 		default:
 			out[i].value += ", " + e.value
 		}

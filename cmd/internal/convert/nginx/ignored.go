@@ -22,8 +22,8 @@ func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	k := c.controller
 	level := k.text("annotations-risk-level")
 	if strings.EqualFold(level, "Low") || strings.EqualFold(level, "Medium") {
-		k.markDifferent("annotations-risk-level", "ingress-nginx ignores Ingresses with riskier annotations. Of "+
-			"those, only the ones with snippets are left out")
+		k.markDifferent("annotations-risk-level", "ingress-nginx ignores Ingresses with riskier annotations. The "+
+			"conversion leaves out only the Ingresses with snippets")
 	}
 	return slices.DeleteFunc(all, func(ing *ingress) bool {
 		why := c.whyIgnored(ing)

@@ -99,7 +99,7 @@ func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string
 	case known && !watched:
 		return "ingress-nginx does not watch its namespace"
 	case len(c.IngressClasses) > 0 && !slices.Contains(c.IngressClasses, ing.className):
-		return "its class " + ing.className + " is not among those of --ingress-class"
+		return "its class " + ing.className + " is not listed in --ingress-class"
 	case len(c.IngressClasses) > 0, ing.classConfirmed,
 		controller == "" && (annotated || strings.Contains(ing.className, "nginx")):
 		return ""

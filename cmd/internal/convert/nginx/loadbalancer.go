@@ -60,7 +60,7 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalance
 	switch {
 	case !k.exists() && c.hasWorkload():
 		b.notes = k.notes
-		b.forceClusterIP("Service", "the controller in the input is not that of these Ingresses")
+		b.forceClusterIP("Service", "the controller in the input does not serve these Ingresses")
 	case invalid != nil:
 		b.notes = c.out.NotesFor(*invalid)
 		b.forceClusterIP("", "it is no valid Service")
@@ -98,8 +98,8 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalance
 func (b *loadBalancer) readHostPorts(k *controller) {
 	k.exposeStreamsOnNodes()
 	if !k.opensHTTPOnNodes() {
-		b.forceClusterIP("host ports", "those for HTTP are not open on all addresses of the nodes, as a "+
-			"NodePort would be")
+		b.forceClusterIP("host ports", "the ports for HTTP are not open on all addresses of the nodes, as a NodePort "+
+			"would be")
 		return
 	}
 	b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"

@@ -143,8 +143,8 @@ func (s *server) checkPassthrough(ing *ingress) {
 	for _, other := range s.ingresses {
 		if len(other.denials) > 0 || len(other.access.authMethods) > 0 || s.clientTLS.secret != "" ||
 			s.hasSnippetReply() || other != ing && other.access.addresses != nil {
-			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but a stream passes no login, and "+
-				"has no paths. Remove one or the other")
+			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but an L4 route has no "+
+				"authentication and no paths. Remove one or the other")
 			return
 		}
 	}

@@ -138,7 +138,7 @@ func (s *server) reportOtherSnippets(first *ingress) {
 			ing.deny("server-snippet", first.object.String()+" has another one for "+s.host+", and the older one is "+
 				"unknown. Remove one, or convert the cluster")
 		default:
-			ing.markNoEffect("server-snippet", s.host+" has that of "+first.object.String())
+			ing.markNoEffect("server-snippet", s.host+" has the snippet of "+first.object.String())
 		}
 	}
 }

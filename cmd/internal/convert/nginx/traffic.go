@@ -101,7 +101,8 @@ func errorPages(s *settings) []Map {
 		if code, _ := strconv.Atoi(item); code >= 400 && code <= 599 && len(codes) < 40 {
 			codes = append(codes, code)
 		} else {
-			s.markLost("custom-http-errors", "a page replaces up to 40 statuses from 400 to 599. Remove the others")
+			s.markLost("custom-http-errors", "a page replaces up to 40 statuses from 400 to 599. Remove the other "+
+				"statuses")
 		}
 	}
 	if codes == nil {

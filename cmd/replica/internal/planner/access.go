@@ -254,7 +254,7 @@ func (c policyChange) methodLosses(method string, q enforcedPolicy) []string {
 	out := accessPolicyTable.describeLosses(method+".", c.leaves, q.leaves)
 	refers := func(path string) bool { return isWithinField(path, method) && strings.HasSuffix(path, "Ref.name") }
 	if c.Policy.Namespace != q.Policy.Namespace && slices.ContainsFunc(slices.Collect(maps.Keys(c.leaves)), refers) {
-		out = append(out, fmt.Sprintf("%s, whose objects become those of the namespace %s", method, q.Policy.Namespace))
+		out = append(out, fmt.Sprintf("%s, whose objects move to the namespace %s", method, q.Policy.Namespace))
 	}
 	if method != fieldAuthn+".jwt" && method != fieldAuthn+".oidc" {
 		return out

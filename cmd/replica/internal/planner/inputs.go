@@ -53,7 +53,8 @@ func (c policyChange) lostHeaderTrust(same *enforcedPolicy) (out []string) {
 		for _, r := range c.forgeableHeaders(q) {
 			takesOver := same == nil && c.mayReplace(q) && r.Field != fieldRules && slices.Contains(c.headersRead(), r)
 			if c.hasSameName(q) || takesOver {
-				out = append(out, r.Field+", which would read the client's own "+r.Header+" in place of a login's")
+				out = append(out, r.Field+", which would read the client's own "+r.Header+" in place of the header "+
+					"that authentication sets")
 			}
 		}
 	}

@@ -107,7 +107,7 @@ func lostClientAddress(before, after requestTrace) []string {
 		})
 	decides := func(path string) bool { return slices.Contains(clientAddressRow.paths, path) }
 	if reads && slices.ContainsFunc(changedPaths(before.fleet.leaves, after.fleet.leaves), decides) {
-		return []string{"the way in which the client's address is determined"}
+		return []string{"how the client's address is determined"}
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (m *Membership) CheckReady() error {
 		return err
 	}
 	if s := m.Standing.Health(); s.Behind {
-		return fmt.Errorf("this replica is behind the others: %w", s.Problem)
+		return fmt.Errorf("this replica is behind the other replicas: %w", s.Problem)
 	}
 	return nil
 }

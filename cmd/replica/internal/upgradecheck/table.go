@@ -38,7 +38,7 @@ var changeTable = []change{
 	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
 		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", disablesHTTP3},
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
-		"AccessPolicy with a login, and before that policy's other checks. Nothing needs to be prepared.",
+		"AccessPolicy with authentication, and before that policy's other checks. Nothing needs to be prepared.",
 		byPrediction(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
 	{format.SharedPorts, "A port that only ListenerSets use, with different protocols, goes to the protocol " +
 		"of most namespaces, or else to its customary one. These ListenerSets then lose it. Give them another port, " +
@@ -50,12 +50,12 @@ var changeTable = []change{
 		"refused on the other listeners of that parent. Correct or remove the parentRef first.",
 		byPrediction(func(f assemble.Foreseen) bool { return f.ClaimsRequests })},
 	{format.Claims, "If an AccessPolicy names a rule or a ListenerSet's listener that does not exist, the other " +
-		"parts of that object admit nobody, unless they have a policy of their own. Correct its sectionName, or " +
+		"parts of that object deny all requests, unless they have a policy of their own. Correct its sectionName, or " +
 		"remove that target first.", targetsMissingSection},
-	{format.SkippedCredentials, "An AccessPolicy that admits nobody because one line of its htpasswd file or one of " +
-		"its API keys is unusable then admits the other users of that Secret. If its targets are to stay closed, " +
-		"remove these users first. A policy whose whole Secret or other data is unusable is listed too, and stays " +
-		"closed.", hasUnusableCredential},
+	{format.SkippedCredentials, "An AccessPolicy that denies all requests because one line of its htpasswd file or " +
+		"one of its API keys is unusable then allows the other users of that Secret. If its targets are to keep " +
+		"denying all requests, remove these users first. A policy whose whole Secret or other data is unusable is " +
+		"listed too, and keeps denying all requests.", hasUnusableCredential},
 	{format.AccessRules, "The claim aud of a token must equal one of jwt.audiences, also in its scheme and its final " +
 		"slash. List the value that the tokens have first." + extraSlotNote, hasJWTField("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +
@@ -64,14 +64,15 @@ var changeTable = []change{
 		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
 		"needs to be prepared.", readsAuthScheme},
 	{format.CarefulCompression, "Responses with a digest or without a content type are no longer compressed, and " +
-		"Zstd takes only those that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the others " +
-		"first.", hasSetting("compression")},
-	{format.AskingAgain, "An authorization server that does not answer is asked again, up to twice. Nothing needs " +
-		"to be prepared, unless it counts each question.", usesAuthServer},
+		"Zstd takes only responses that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the " +
+		"other responses first.", hasSetting("compression")},
+	{format.AskingAgain, "An authorization server that does not answer is asked again, up to twice. Nothing needs to " +
+		"be prepared, unless it counts each auth check.", usesAuthServer},
 	{format.JoinedLines, "If an authorization server sends a header in several lines, the backend gets all values, " +
 		"joined by commas, and not only the last. Check that the backend expects them first.", usesAuthServer},
-	{format.SparingLogins, "A response gets no error page if a login adds a cookie to it, or if it has several lines " +
-		"of WWW-Authenticate. A page keeps Location. Nothing needs to be prepared.", hasSetting("errorPages")},
+	{format.SparingLogins, "A response gets no error page if authentication adds a cookie to it, or if it has " +
+		"several lines of WWW-Authenticate. A page keeps Location. Nothing needs to be " +
+		"prepared.", hasSetting("errorPages")},
 	{format.SplittingByKey, "The weights of a rule divide the keys of ConsistentHash, and no longer its requests. " +
 		"With few keys, the shares of the backends then differ from their weights. Nothing needs to be prepared.",
 		hasLimitedField(record.FieldLoadBalancing)},
@@ -88,28 +89,28 @@ var changeTable = []change{
 	{format.GlobalPolicies, "Every HTTP and HTTPS listener gains the filter that runs global policies. Its connections " +
 		"then drain once. Choose a time at which WebSockets may end.", mayServeHTTP},
 	{format.GlobalPolicies, "AccessPolicies are compiled to other filters. An object with such a policy whose last " +
-		"good version is served in place of the newest one may then admit nobody. Correct it first.",
+		"good version is served in place of the newest one may then deny all requests. Correct it first.",
 		servesLastGoodWithPolicy},
-	{format.ClientAddresses, "A Gateway whose parameters are invalid, and that has kept no valid ones, gets those " +
-		"fields of its EnvoyFleets that are valid, such as proxyProtocol. Correct its parameters first.",
+	{format.ClientAddresses, "A Gateway whose parameters are invalid, and that has kept no valid ones, gets the " +
+		"valid fields of its EnvoyFleets, such as proxyProtocol. Correct its parameters first.",
 		lacksValidParameters},
 	{format.ClientAddresses, "The Service of these Gateways may hide the addresses of clients. An AccessPolicy that " +
 		"checks or counts addresses there runs as before, but is no longer Programmed, so fleetgate wait fails for " +
 		"it. If you have one, set service.externalTrafficPolicy to Local, proxyProtocol or clientIPDetection in the " +
 		"EnvoyFleet first.", hidesClientAddresses},
-	{format.ClientAddresses, "A change of trustedCIDRs also drains the connections from other addresses. These drain " +
-		"once now. Choose a time at which their WebSockets may end.", hasTrustedCIDRs},
-	{format.RelayedChecks, "The checks of ExternalAuth filters take another way through Envoy, which the Envoys of " +
+	{format.ClientAddresses, "A change of trustedCIDRs also drains the connections from other addresses. The " +
+		"connections drain once now. Choose a time at which their WebSockets may end.", hasTrustedCIDRs},
+	{format.RelayedChecks, "The checks of ExternalAuth filters take another path through Envoy, which the Envoys of " +
 		"earlier releases lack: there they get 403. Replace all Envoys first, and do not use --force. An object " +
-		"whose last good version is served may admit nobody, so correct that too.", usesAuthServer},
+		"whose last good version is served may deny all requests, so correct that too.", usesAuthServer},
 	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads " +
-		"credentials from the query, and the code of a login. The connections of a Gateway that logs or traces then " +
-		"drain once. Choose a time at which WebSockets may end.", mayLogOrTrace},
+		"credentials from the query, and the authorization code of an OIDC login. The connections of a Gateway that " +
+		"logs or traces then drain once. Choose a time at which WebSockets may end.", mayLogOrTrace},
 	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no " +
 		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAuth},
 	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +
 		"request more than 256 scans, or where its namespace has too many copies of AccessPolicies on another's " +
 		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsBudgets},
 	{format.RequestBudgets, "An AccessPolicy whose matches could cost a request more than 100 scans of a path or " +
-		"header is invalid, so its targets admit nobody. Give it fewer conditions first.", exceedsScanLimit},
+		"header is invalid, so its targets deny all requests. Give it fewer conditions first.", exceedsScanLimit},
 }
