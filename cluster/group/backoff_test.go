@@ -43,7 +43,10 @@ func TestBackoff(t *testing.T) {
 			}
 		}, 2 * s},
 		"another replica needs more": {func(b *backoff) { b.applyPeerRequest(backoffRequest{s, s}) }, 4 * s},
-		"it asks for too long":       {func(b *backoff) { b.applyPeerRequest(backoffRequest{time.Hour}); time.Sleep(backoffTTL) }, s},
+		"it asks for too long": {func(b *backoff) {
+			b.applyPeerRequest(backoffRequest{time.Hour})
+			time.Sleep(backoffTTL)
+		}, s},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

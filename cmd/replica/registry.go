@@ -27,5 +27,6 @@ func (c *Config) registry() registry.Config {
 }
 
 func (c *Config) reach() registry.GroupAddresses {
-	return registry.GroupAddresses{XDS: c.FleetXDS, Certificates: c.FleetCertificates, CertificatesListen: c.CertificatesListen}
+	return registry.GroupAddresses{XDS: c.FleetXDS, Certificates: c.FleetCertificates,
+		CertificatesListen: c.CertificatesListen}
 }

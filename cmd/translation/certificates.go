@@ -24,5 +24,6 @@ func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api
 	for _, route := range state.Routes() {
 		hosts = append(hosts, problems.HostsOf(state, route)...)
 	}
-	return problems.CertificateFindings(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared, now)
+	return problems.CertificateFindings(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared,
+		now)
 }

@@ -131,12 +131,14 @@ func (s *State) liveOn(g *gateway, k record.Key) live {
 
 // findPolicyGap returns why the live content of a record does not enforce a policy, or nil if it does. entries are the
 // content's entries for the policy.
-func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l live, entries []record.Attached) *policyGap {
+func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l live,
+	entries []record.Attached) *policyGap {
 	at := slices.IndexFunc(entries, func(a record.Attached) bool {
 		return a.Policy == policy && (u.target == nil || u.target.Section == a.Section)
 	})
 	current := at >= 0
-	if l.degraded || l.pending != "" && (!current || !sameChecks(entries, entriesForPolicy(s.entries[u.key].cur, policy))) {
+	if l.degraded || l.pending != "" &&
+		(!current || !sameChecks(entries, entriesForPolicy(s.entries[u.key].cur, policy))) {
 		return gapNotLive(l)
 	}
 	if !current {

@@ -77,7 +77,11 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 			case "slow":
 				time.Sleep(connectTimeout - 1)
 			}
-			return candidateConn{func() (*replicaStream, error) { asked.Add(1); return &replicaStream{address: address}, nil },
+			return candidateConn{func() (*replicaStream,
+				error) {
+				asked.Add(1)
+				return &replicaStream{address: address}, nil
+			},
 				func() { closed.Add(1) }}
 		}
 		began := time.Now()

@@ -66,7 +66,8 @@ func (v *oidcRequest) isBrowser() bool {
 }
 
 func (v *oidcRequest) redirect(code typev3.StatusCode, to string) *authv3.CheckResponse {
-	return deny(code, append(v.jar.setCookies, overwriteHeader("cache-control", "no-store"), overwriteHeader("location", to))...)
+	return deny(code, append(v.jar.setCookies, overwriteHeader("cache-control", "no-store"),
+		overwriteHeader("location", to))...)
 }
 
 // redirectToPath redirects to a path on this host. It prepends the origin, because a browser would otherwise read the

@@ -65,7 +65,8 @@ func (c *cluster) start(ctx context.Context, m *machine.Machine, p programPaths,
 			"--data-dir="+filepath.Join(c.dir, "etcd"),
 			"--listen-client-urls=http://"+etcdAddress, "--advertise-client-urls=http://"+etcdAddress,
 			"--unsafe-no-fsync", "--log-level=error"),
-		c.runAPIServer(p, firstAPIPort, etcdAddress, clusterName), c.runAPIServer(p, quietAPIPort, etcdAddress, quietClusterName))
+		c.runAPIServer(p, firstAPIPort, etcdAddress, clusterName),
+		c.runAPIServer(p, quietAPIPort, etcdAddress, quietClusterName))
 	if err != nil {
 		return err
 	}

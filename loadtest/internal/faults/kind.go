@@ -65,10 +65,12 @@ func edgeEnvoy(r *rig) []*envoy { return []*envoy{r.e} }
 
 var (
 	lateWithoutQuorum = exemption{judge.LateChange, (*rig).envoys, "until a majority is back"}
-	lateWithoutEdge   = exemption{judge.LateChange, edgeEnvoy, "at its Envoys until it ends, as they know no other replica"}
+	lateWithoutEdge   = exemption{judge.LateChange, edgeEnvoy,
+		"at its Envoys until it ends, as they know no other replica"}
 	// The next two exemptions apply only while an Envoy restarts, so withEnvoyDowntime activates them.
 	lostInRestart     = exemption{judge.RequestLost, noEnvoy, "an Envoy answers nothing while it restarts"}
-	staleAfterRestart = exemption{judge.VersionRegressed, noEnvoy, "without a majority, it may start without the last changes"}
+	staleAfterRestart = exemption{judge.VersionRegressed, noEnvoy,
+		"without a majority, it may start without the last changes"}
 )
 
 // harmlessChangeLimit is the time that a change may take during a harmless fault.

@@ -169,7 +169,8 @@ spec:
 // format.Servers replaces the server's Envoy cluster while checks still go there directly, and Envoy ends these.
 var errCheckEnded = errors.New("its check was ended")
 
-// sendRequests sends the requests of the protected routes to each cluster, each on a new connection, until end is called.
+// sendRequests sends the requests of the protected routes to each cluster, each on a new connection, until end is
+// called.
 func (u *upgrade) sendRequests(mayEndChecks *atomic.Bool) (end func()) {
 	ctx, stop := context.WithCancel(u.Context())
 	var running sync.WaitGroup

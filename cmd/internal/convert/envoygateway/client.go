@@ -32,7 +32,8 @@ func (c *converter) convertClient(o convert.Object) (*clientPolicy, field) {
 			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").text()}),
 		"path": compactOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").text(),
 			"disableMergeSlashes": spec.at("path.disableMergeSlashes").take()}),
-		"clientIPDetection": compactOrNil(Map{"xForwardedFor": compactOrNil(Map{"trustedCIDRs": forwarded.at("trustedCIDRs").texts(),
+		"clientIPDetection": compactOrNil(Map{"xForwardedFor": compactOrNil(Map{
+			"trustedCIDRs":   forwarded.at("trustedCIDRs").texts(),
 			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").take())})}),
 		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").take(),
 			"idleSeconds": keepalive.at("idleTime").seconds(), "intervalSeconds": keepalive.at("interval").seconds()}),

@@ -89,7 +89,8 @@ func (c *converter) routeFilter(target ref) *routeFilter {
 	spec.at("urlRewrite.path.type").ignore("ReplaceRegexMatch")
 	out := compact(Map{"regexRewrite": regexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})
 	if direct := spec.at("directResponse"); direct.isSet() {
-		out = Map{"directResponse": compact(mergeMaps(c.convertBody(direct), Map{"status": direct.at("statusCode").take()}))}
+		out = Map{"directResponse": compact(mergeMaps(c.convertBody(direct),
+			Map{"status": direct.at("statusCode").take()}))}
 		f.responseHeaders = headerModifier(direct.at("header"), envoy.Response)
 	}
 	if len(out) > 0 {

@@ -38,7 +38,8 @@ func (c *converter) convertSecurity(o convert.Object) (*securityPolicy, field) {
 		methods["jwt"] = c.jwt(s, jwt, spec.at("authorization"))
 	}
 	tokens, _ := methods["jwt"].(Map)
-	s.access = compactOrNil(mergeMaps(Map{"authentication": compactOrNil(methods)}, authorization(spec.at("authorization"), tokens)))
+	s.access = compactOrNil(mergeMaps(Map{"authentication": compactOrNil(methods)},
+		authorization(spec.at("authorization"), tokens)))
 	if len(methods) > 1 {
 		spec.markLost("an AccessPolicy requires one authentication method. Write a policy for each method, and name " +
 			"them in the rules")

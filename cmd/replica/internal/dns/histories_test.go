@@ -126,7 +126,8 @@ func (h *history) checkEntries(hostname string, before, after []string) {
 	for _, a := range after {
 		cluster := h.owners[a]
 		s := h.sites[cluster]
-		proven := h.has(cluster, hostname) && s.hasEnvoy && !s.down && s.runningIndex >= h.routed[[2]string{cluster, hostname}]
+		proven := h.has(cluster, hostname) && s.hasEnvoy && !s.down &&
+			s.runningIndex >= h.routed[[2]string{cluster, hostname}]
 		if !slices.Contains(before, a) && (!proven || !slices.Contains(s.addresses, a)) {
 			h.t.Fatalf("%s: %s of %s has entered without proof: %+v", hostname, a, cluster, s)
 		}

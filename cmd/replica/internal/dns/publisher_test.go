@@ -112,7 +112,8 @@ func TestWhatStays(t *testing.T) {
 			w.sites["prod-a"].hasEnvoy = false
 			w.everywhere(www)
 		}, ""},
-		{"a deleted object", ipA, ipB, false, func(w *world) { w.sites["prod-a"].hasEnvoy = false; w.store(www, nil) }, both},
+		{"a deleted object", ipA, ipB, false, func(w *world) { w.sites["prod-a"].hasEnvoy = false; w.store(www, nil) },
+			both},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t, c.a, c.b)

@@ -90,7 +90,8 @@ func (w *world) mirrorVerdicts() {
 		writer.settings = w.settings
 		for _, k := range w.objectKeys() {
 			for _, h := range w.routeHosts(k) {
-				if got, want := writer.verdictFor(k.Cluster, h), w.verdictFor(k.Cluster, h); got != want && want != verdictUndecided {
+				if got, want := writer.verdictFor(k.Cluster, h), w.verdictFor(k.Cluster, h); got != want &&
+					want != verdictUndecided {
 					w.t.Errorf("a writer finds %v for %s of %s, and the leader %v", got, h.Name, h.Fleet, want)
 				}
 			}

@@ -21,8 +21,9 @@ func TestClustersTakeTurns(t *testing.T) {
 	w.save(home, "p", blocking("/one", ""))
 	w.settle(fleetA)
 	w.blocks("/one", "a staging-1")
-	w.says("p", reasonPending, "enforced in 1 of 3 clusters, by 1 of 3 Envoys. Not protected: Gateway a/default/gw: 1 of 1 "+
-		"Envoys have not acknowledged it. Cluster a has its turn. Waiting: b")
+	w.says("p", reasonPending,
+		"enforced in 1 of 3 clusters, by 1 of 3 Envoys. Not protected: Gateway a/default/gw: 1 of 1 "+
+			"Envoys have not acknowledged it. Cluster a has its turn. Waiting: b")
 	w.answer(fleetA, true)
 	w.step(0)
 	w.step(9 * time.Second)

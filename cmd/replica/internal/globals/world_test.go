@@ -162,7 +162,8 @@ func (w *world) answer(fleet string, accepts bool) {
 
 func (w *world) crash(fleet string) {
 	p := w.proxies[fleet]
-	p.Crashes = &xds.Crashes{Total: crashCount(p.Report) + 1, Last: []xds.Crash{{Cause: "segmentation fault", Time: w.now}}}
+	p.Crashes = &xds.Crashes{Total: crashCount(p.Report) + 1,
+		Last: []xds.Crash{{Cause: "segmentation fault", Time: w.now}}}
 }
 
 func (w *world) converged(fleet string, _ uint64, _ record.Key) status.Convergence {

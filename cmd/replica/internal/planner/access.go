@@ -131,7 +131,8 @@ func (g enforcedPolicy) allowsOnly(ranges []string) bool {
 
 func (c policyChange) lostAddresses() (out []string) {
 	allow, deny := c.addresses()
-	if len(allow) > 0 && !slices.ContainsFunc(c.after.guards, func(q enforcedPolicy) bool { return q.allowsOnly(allow) }) {
+	if len(allow) > 0 && !slices.ContainsFunc(c.after.guards,
+		func(q enforcedPolicy) bool { return q.allowsOnly(allow) }) {
 		out = append(out, c.describeField("addresses.allow"))
 	}
 	var denied []string
@@ -277,7 +278,8 @@ func isAtLeastAsStrict(now, was policyv1.Claim) bool {
 // lostHeaders describes the headers that the policy sets today, and that a client could set after the change.
 func (c policyChange) lostHeaders() (out []string) {
 	for _, name := range c.headersSet() {
-		if !slices.ContainsFunc(c.after.guards, func(q enforcedPolicy) bool { return slices.Contains(q.headersSet(), name) }) {
+		if !slices.ContainsFunc(c.after.guards,
+			func(q enforcedPolicy) bool { return slices.Contains(q.headersSet(), name) }) {
 			out = append(out, "the header "+name+", which a client could then set")
 		}
 	}

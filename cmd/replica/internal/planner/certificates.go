@@ -15,9 +15,10 @@ import (
 func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now time.Time) {
 	changes := func(k record.Key) bool { return newer[k] != nil }
 	owners := slices.DeleteFunc(c.after.SortedKeys(record.KindGateway, record.KindListenerSet), func(k record.Key) bool {
-		return !changes(k) && !slices.ContainsFunc(problems.DeclaredListeners(c.after.State, k), func(l record.Listener) bool {
-			return slices.ContainsFunc(l.SecretKeys, changes)
-		})
+		return !changes(k) && !slices.ContainsFunc(problems.DeclaredListeners(c.after.State, k),
+			func(l record.Listener) bool {
+				return slices.ContainsFunc(l.SecretKeys, changes)
+			})
 	})
 	var hosts []problems.Host
 	for _, route := range c.after.Routes() {

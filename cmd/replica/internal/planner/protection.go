@@ -47,7 +47,8 @@ type requestTrace struct {
 }
 
 func (s snapshot) newTrace(gateway record.Key, a explain.Answer, sampled bool) requestTrace {
-	return requestTrace{a, s, gateway, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway), sampled}
+	return requestTrace{a, s, gateway, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway),
+		sampled}
 }
 
 // lostChecks describes the checks of the trace before that are missing from the trace after, or may be weaker there.

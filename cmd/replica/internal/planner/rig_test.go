@@ -112,9 +112,10 @@ func (s *site) config(cluster string) translate.Config {
 }
 
 func (s *site) live(_ context.Context, cluster string) (Live, error) {
-	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, compileAll: s.whole, FreeMemory: s.room,
-		Home: home,
-		Open: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
+	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, compileAll: s.whole,
+		FreeMemory: s.room,
+		Home:       home,
+		Open:       func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Read: func(_ context.Context, ref event.Ref) (event.Object, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

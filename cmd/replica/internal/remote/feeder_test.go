@@ -77,7 +77,8 @@ func TestSecretsAreSealedForTheEdge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content := record.NewContent(replicatest.EncodeContent(t, record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
+	content := record.NewContent(replicatest.EncodeContent(t,
+		record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
 		nil)
 	before := store.Change{Key: k, Record: &store.Record{Key: k, Cur: content, Prev: &content}}
 	sent, err := convertSealed(before, own[0].Open)

@@ -63,7 +63,8 @@ func TestWhoGetsTheKeysOfTheGroup(t *testing.T) {
 	} {
 		token := filepath.Join(t.TempDir(), "token")
 		replicatest.WriteFile(t, token, c.token)
-		voter := Voter{Cluster: c.cluster, Peers: []string{"127.0.0.1:17000"}, Reach: registry.GroupAddresses{CertificatesListen: at},
+		voter := Voter{Cluster: c.cluster, Peers: []string{"127.0.0.1:17000"},
+			Reach:   registry.GroupAddresses{CertificatesListen: at},
 			GroupCA: in("proxies-ca.crt"), GroupToken: token}
 		keys, err := voter.RequestKeys(t.Context())
 		if c.refused == "" && (err != nil || !maps.EqualFunc(keys, secret, bytes.Equal)) {

@@ -42,7 +42,8 @@ func TestTrafficCertificatesAreReplaced(t *testing.T) {
 	one := newIssuer(t, "", 1)
 	two := newIssuer(t, "", 1)
 	now := time.Unix(0, 0).Add(100 * trafficCertPeriod)
-	one.now, two.now = func() time.Time { return now }, func() time.Time { return now.Add(trafficCertPeriod - time.Second) }
+	one.now, two.now = func() time.Time { return now },
+		func() time.Time { return now.Add(trafficCertPeriod - time.Second) }
 	first := versionOf(one)
 	if first == "" || versionOf(two) != first {
 		t.Errorf("versions %q and %q in one period", first, versionOf(two))

@@ -129,7 +129,8 @@ func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
 		Content: replicatest.EncodeContent(t, record.Namespace{})})
 	takeAll(t, leader, 2)
 	last := c.DB.Applied()
-	if aligned := follower.raiseIndexes(leader.indexesAfter(0)); aligned != last-1 || follower.lastChange[testFleet] != last-1 {
+	if aligned := follower.raiseIndexes(leader.indexesAfter(0)); aligned != last-1 ||
+		follower.lastChange[testFleet] != last-1 {
 		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.lastChange)
 	}
 	take(t, follower)

@@ -67,7 +67,8 @@ func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
 		k.CountChange()
 	}
 	k.writer.Composed = m.Objects.Set
-	k.Tracker = propagation.New(propagation.Config{Fleets: &k.State, Observe: m.ObserveChange, ModifiedIndex: k.modifiedIndex})
+	k.Tracker = propagation.New(propagation.Config{Fleets: &k.State, Observe: m.ObserveChange,
+		ModifiedIndex: k.modifiedIndex})
 	reported := func(fleet string, rejections bool) {
 		k.writer.Reported(fleet, rejections)
 		k.Tracker.NotifyReport(fleet)

@@ -33,7 +33,8 @@ func (s *Survey) WrapExplainer(next Explainer) Explainer {
 		s.examine()
 		for i, e := range all {
 			guards := s.accessPoliciesIn(e)
-			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL), problems.RemovedPasswordFinding(s.state, e.Cluster, guards),
+			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL),
+				problems.RemovedPasswordFinding(s.state, e.Cluster, guards),
 				s.authServerFailure(append(problems.PolicyAuthServers(guards), s.authFilterServers(e, q.URL)...)))
 		}
 		return all, nil

@@ -211,7 +211,8 @@ func (n *node) run(ctx context.Context) {
 	if err != nil {
 		n.w.Fatal(err)
 	}
-	l := NewLocal(LocalConfig{Session: n.session, Group: n, OnUpdate: func(*Update) {}, Log: slog.New(slog.DiscardHandler),
+	l := NewLocal(LocalConfig{Session: n.session, Group: n, OnUpdate: func(*Update) {},
+		Log:        slog.New(slog.DiscardHandler),
 		AwaitIndex: func(context.Context, string, uint64) error { return nil }})
 	n.w.running.Go(func() { l.Follow(ctx) })
 	n.w.running.Go(func() {

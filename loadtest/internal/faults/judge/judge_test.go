@@ -77,7 +77,8 @@ func TestRules(t *testing.T) {
 			s.site("b", 1, 1) // each Envoy has its own past
 		}},
 		{"route goes back", VersionRegressed, func(s *script) { s.write(Route); s.site("a", 2, 1); s.site("a", 1, 1) }},
-		{"endpoint goes back", EndpointRegressed, func(s *script) { s.write(Endpoint); s.site("a", 1, 2); s.site("a", 1, 1) }},
+		{"endpoint goes back", EndpointRegressed,
+			func(s *script) { s.write(Endpoint); s.site("a", 1, 2); s.site("a", 1, 1) }},
 		{"going back across a restart", VersionRegressed, func(s *script) {
 			s.write(Route)
 			s.site("a", 2, 1)
@@ -117,14 +118,17 @@ func TestRules(t *testing.T) {
 		}},
 		{"password is refused before it is revoked", WrongAnswer, func(s *script) { s.status("a", ProbeNextRevoked, 401) }},
 		{"valid password is refused", WrongAnswer, func(s *script) { s.status("a", ProbeValidUser, 401) }},
-		{"route is missing", WrongAnswer, func(s *script) { s.SuspendRule("a", RequestLost); s.status("a", ProbeOpenRoute, 404) }},
-		{"another route answers", WrongAnswer, func(s *script) { s.answer("a", ProbeToggledRoute, Answer{Status: 200, Route: "site"}) }},
+		{"route is missing", WrongAnswer,
+			func(s *script) { s.SuspendRule("a", RequestLost); s.status("a", ProbeOpenRoute, 404) }},
+		{"another route answers", WrongAnswer,
+			func(s *script) { s.answer("a", ProbeToggledRoute, Answer{Status: 200, Route: "site"}) }},
 		{"another tenant answers", WrongAnswer, func(s *script) {
 			s.answer("a", ProbeOpenRoute, Answer{Status: 200, Tenant: 1, Route: "site", Version: 1, Backend: 1})
 		}},
 		{"version was never written", WrongAnswer, func(s *script) { s.site("a", 2, 1) }},
 		{"no answer", RequestLost, func(s *script) { s.answer("a", ProbeOpenRoute, Answer{Err: errors.New("refused")}) }},
-		{"503 while another Envoy is excused", RequestLost, func(s *script) { s.SuspendRule("b", RequestLost); s.status("a", ProbeOpenRoute, 503) }},
+		{"503 while another Envoy is excused", RequestLost,
+			func(s *script) { s.SuspendRule("b", RequestLost); s.status("a", ProbeOpenRoute, 503) }},
 		{"request from before the end of an excuse", "", func(s *script) {
 			s.SuspendRule("a", RequestLost)(s.now.Add(time.Second))
 			s.status("a", ProbeOpenRoute, 503)
@@ -133,11 +137,14 @@ func TestRules(t *testing.T) {
 			s.SuspendRule("a", RequestLost)(s.now)
 			s.status("a", ProbeOpenRoute, 503)
 		}},
-		{"only protected routes may refuse", RequestLost, func(s *script) { s.SuspendRule("a", ValidUserDenied); s.status("a", ProbeOpenRoute, 503) }},
-		{"protected route refuses", "", func(s *script) { s.SuspendRule("a", ValidUserDenied); s.status("a", ProbeValidUser, 403) }},
+		{"only protected routes may refuse", RequestLost,
+			func(s *script) { s.SuspendRule("a", ValidUserDenied); s.status("a", ProbeOpenRoute, 503) }},
+		{"protected route refuses", "",
+			func(s *script) { s.SuspendRule("a", ValidUserDenied); s.status("a", ProbeValidUser, 403) }},
 		{"late route", LateChange, func(s *script) { s.write(Route); s.wait(16); s.write(Route); s.site("a", 1, 1) }},
 		{"late policy", LateChange, func(s *script) { s.write(Policy); s.wait(16); s.status("a", ProbeToggledRoute, 200) }},
-		{"late revocation", LateChange, func(s *script) { s.write(Passwords); s.wait(16); s.status("a", ProbeNextRevoked, 200) }},
+		{"late revocation", LateChange,
+			func(s *script) { s.write(Passwords); s.wait(16); s.status("a", ProbeNextRevoked, 200) }},
 		{"late route is first seen when it has arrived", LateChange, func(s *script) {
 			s.write(Route)
 			s.wait(16)
@@ -195,8 +202,10 @@ func TestRules(t *testing.T) {
 		{"churn stays in its cluster", "", func(s *script) {
 			s.CheckContained(s.now, Churn{Moves: map[string]int{"x": 3, "y": 0}, Lists: map[string]int{"x": 9}}, "x")
 		}},
-		{"leader changes for one cluster", FaultSpread, func(s *script) { s.CheckContained(s.now, Churn{LeaderChanges: 1}, "x") }},
-		{"other cluster moves", FaultSpread, func(s *script) { s.CheckContained(s.now, Churn{Moves: map[string]int{"y": 1}}, "x") }},
+		{"leader changes for one cluster", FaultSpread,
+			func(s *script) { s.CheckContained(s.now, Churn{LeaderChanges: 1}, "x") }},
+		{"other cluster moves", FaultSpread,
+			func(s *script) { s.CheckContained(s.now, Churn{Moves: map[string]int{"y": 1}}, "x") }},
 		{"other cluster is listed", FaultSpread, func(s *script) {
 			s.CheckContained(s.now, Churn{Lists: map[string]int{"y": 1}}, "x")
 		}},
@@ -210,7 +219,8 @@ func TestRules(t *testing.T) {
 			s.history(policy(api.Deleted), policy(api.Created), route("9", "10"))
 		}},
 		{"history lowers a version", VersionRegressed, func(s *script) { s.history(route("10", "9")) }},
-		{"history deletes a policy that exists", VersionRegressed, func(s *script) { closeDoor(s); s.history(policy(api.Deleted)) }},
+		{"history deletes a policy that exists", VersionRegressed,
+			func(s *script) { closeDoor(s); s.history(policy(api.Deleted)) }},
 		{"history brings a policy back", VersionRegressed, func(s *script) {
 			closeDoor(s)
 			s.status("b", ProbeToggledRoute, 401)
