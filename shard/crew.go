@@ -13,24 +13,25 @@ import (
 // In a group of more than three replicas, only some replicas read each member cluster. These assigned readers are the
 // cluster's crew: the replicas that own its shards, and the standbys that can take over from them.
 //
-// When a crew changes, its shards follow, but only to a replica that has already read the cluster. A move therefore
-// never waits for a list request.
+// When a cluster gets different owners, its shards move to them, but only after the new owner has read the cluster. A
+// move therefore never waits for a list request.
 //
-// A reader that loses access to its cluster stays in the crew, and another replica probes the cluster in its place (see
-// scout). Replacing the reader would change the loads, and with them the crews of other clusters.
+// A reader that loses access to its cluster stays assigned, and an additional replica tries to read the cluster (see
+// scout). Replacing the reader would change the replicas' loads, and rebalancing would then change the readers of other
+// clusters too.
 
 const (
 	// readersPerCluster is the number of replicas assigned to read a cluster, unless the cluster needs more owners.
 	readersPerCluster = 2
-	// maxSmallGroupSize is the largest group size at which all replicas read all clusters.
+	// maxSmallGroupSize is the largest number of replicas at which every replica still reads every member cluster.
 	maxSmallGroupSize = 3
-	// singleOwnerLoad is the load of 2,000 objects. A cluster up to this load has a single owner, even if other
-	// replicas are idle.
-	singleOwnerLoad = 2000 * perObject
+	// minLoadToSplitCluster is the load of 2,000 objects. A cluster up to this load is not split among several owners,
+	// even if other replicas are idle.
+	minLoadToSplitCluster = 2000 * perObject
 )
 
-// A crew lists the replicas that are assigned to read a member cluster. It holds replica IDs rather than sessions, so
-// that a restart does not change the assignment.
+// A crew lists the replicas that are assigned to read a member cluster. It holds replica IDs rather than sessions,
+// because a replica gets a new session when it restarts, and should keep its assignment.
 type crew struct{ owners, standbys []string }
 
 func (c crew) has(replica string) bool {
@@ -40,36 +41,38 @@ func (c crew) has(replica string) bool {
 // crewView holds the extra fields that a View has in a large group, where each cluster has assigned readers.
 type crewView struct {
 	crews map[string]crew // the assigned readers, by cluster; all replicas read a cluster that has no entry
-	// hasCopy holds, for each replica, the clusters that it has fully read and whose changes it receives.
-	hasCopy map[string]map[string]bool
-	// leader is the leader's replica ID if the leader writes the statuses of all clusters, and therefore reads them
-	// all. In that case the leader is never chosen as a standby.
-	leader string
-	// frozen holds the clusters that no replica can read, or whose deletions are held. They are not rebalanced, because
-	// a new reader would not know their state.
-	frozen map[string]bool
-	// steady means that all members are live, and that the leader knows the weights of all clusters.
+	// hasReadCluster holds, by replica ID and then by cluster, whether the replica has fully read the cluster and
+	// receives its changes. If no replica receives a cluster's changes, an outdated cache of it counts too.
+	hasReadCluster map[string]map[string]bool
+	// leaderReadingAll is the Raft leader's replica ID if that replica writes the statuses of all clusters, and ""
+	// otherwise. Such a replica reads every cluster anyway, so it is never chosen as a standby.
+	leaderReadingAll string
+	// frozenClusters holds the clusters that no replica can read, and those for which a replica is holding back
+	// deletions. They are not rebalanced, because a new reader would not know their state.
+	frozenClusters map[string]bool
+	// steady means that readers may be rebalanced: shards may move, all replicas are live, and the leader knows the
+	// weight (the load) of every cluster that is read and not excluded from rebalancing.
 	steady bool
 }
 
 // readerPlanner computes the next crews, that is, the replicas that will read each cluster.
 type readerPlanner struct {
 	*planner
-	next       map[string]crew
-	clusters   []string // sorted by weight, heaviest first
-	weights    map[string]uint64
-	candidates []string // the IDs of the replicas that may be assigned
+	nextReaders    map[string]crew
+	clusters       []string // sorted by weight, heaviest first
+	clusterWeights map[string]uint64
+	candidates     []string // the IDs of the replicas that may be assigned to read a cluster
 }
 
-// formCrews returns the assigned readers of each cluster. It changes the view's current assignment as little as
+// formCrews returns the next assigned readers of each cluster. It changes the current assignment, v.crews, as little as
 // possible.
 func formCrews(v View) map[string]crew {
-	f := &readerPlanner{planner: newPlanner(v), next: map[string]crew{}, weights: map[string]uint64{}}
+	f := &readerPlanner{planner: newPlanner(v), nextReaders: map[string]crew{}, clusterWeights: map[string]uint64{}}
 	for cluster := range v.crews {
-		f.weights[cluster] = f.weight(store.Shard{Cluster: cluster}) + ShardsPerCluster
+		f.clusterWeights[cluster] = f.weight(store.Shard{Cluster: cluster}) + ShardsPerCluster
 	}
 	f.clusters = slices.SortedFunc(maps.Keys(v.crews), func(a, b string) int {
-		return cmp.Or(cmp.Compare(f.weights[b], f.weights[a]), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(f.clusterWeights[b], f.clusterWeights[a]), cmp.Compare(a, b))
 	})
 	for _, s := range v.Sessions {
 		if !v.Vacated[s] && !v.Sick[s] {
@@ -81,7 +84,7 @@ func formCrews(v View) map[string]crew {
 	}
 	f.chooseOwners()
 	f.chooseStandbys()
-	return f.next
+	return f.nextReaders
 }
 
 // filterCandidates returns the given replicas without any that cannot be assigned to read a cluster.
@@ -93,16 +96,16 @@ func (f *readerPlanner) chooseOwners() {
 	held := f.shardCounts()
 	for _, cluster := range f.clusters {
 		owners := f.view.crews[cluster].owners
-		if owners == nil { // This leader has not chosen owners yet, so start from the shard table.
+		if owners == nil { // The current Raft leader has not chosen owners yet, so start from the shard table.
 			owners = slices.SortedFunc(maps.Keys(held[cluster]), func(a, b string) int {
 				return cmp.Or(held[cluster][b]-held[cluster][a], cmp.Compare(a, b))
 			})
 		}
-		f.next[cluster] = crew{owners: f.filterCandidates(owners)}
+		f.nextReaders[cluster] = crew{owners: f.filterCandidates(owners)}
 	}
 	for _, cluster := range f.clusters {
-		c, want := f.next[cluster], f.ownersNeeded(cluster, held[cluster] == nil)
-		f.next[cluster] = crew{owners: f.resizeReplicas(cluster, c.owners, want, f.ownerLoads(), nil)}
+		c, want := f.nextReaders[cluster], f.ownersNeeded(cluster, held[cluster] == nil)
+		f.nextReaders[cluster] = crew{owners: f.resizeReaderList(cluster, c.owners, want, f.ownerLoads(), nil)}
 	}
 	if f.view.steady {
 		f.balanceRole(f.candidates, f.ownerLoads(), func(c crew) []string { return c.owners }, f.loadPerOwner)
@@ -121,19 +124,19 @@ func (f *readerPlanner) shardCounts() map[string]map[string]int {
 	return out
 }
 
-// ownersNeeded returns how many owners a cluster needs. It keeps the current number as long as each owner's load is
-// close to one replica's fair share.
+// ownersNeeded returns how many owners a cluster needs. It keeps the current number as long as each owner's part of the
+// cluster's load is close to the mean load per replica. isNew means that the cluster has no shards yet.
 func (f *readerPlanner) ownersNeeded(cluster string, isNew bool) int {
-	n := max(len(f.next[cluster].owners), 1)
-	if !f.view.steady && !isNew || f.view.frozen[cluster] {
+	n := max(len(f.nextReaders[cluster].owners), 1)
+	if !f.view.steady && !isNew || f.view.frozenClusters[cluster] {
 		return n
 	}
 	var total uint64
-	for _, w := range f.weights {
+	for _, w := range f.clusterWeights {
 		total += w
 	}
-	room := max(total/uint64(len(f.candidates)), singleOwnerLoad)
-	needed := func(room uint64) int { return int((f.weights[cluster] + room - 1) / room) }
+	room := max(total/uint64(len(f.candidates)), minLoadToSplitCluster)
+	needed := func(room uint64) int { return int((f.clusterWeights[cluster] + room - 1) / room) }
 	if n < needed(room+room/4) || n > needed(room-room/5) {
 		return needed(room)
 	}
@@ -142,13 +145,13 @@ func (f *readerPlanner) ownersNeeded(cluster string, isNew bool) int {
 
 // loadPerOwner returns the load that a cluster puts on each of its owners.
 func (f *readerPlanner) loadPerOwner(cluster string) uint64 {
-	return f.weights[cluster] / uint64(max(len(f.next[cluster].owners), 1))
+	return f.clusterWeights[cluster] / uint64(max(len(f.nextReaders[cluster].owners), 1))
 }
 
 // ownerLoads returns, for each replica, the total load from the clusters that it owns.
 func (f *readerPlanner) ownerLoads() map[string]uint64 {
 	out := map[string]uint64{}
-	for cluster, c := range f.next {
+	for cluster, c := range f.nextReaders {
 		for _, r := range c.owners {
 			out[r] += f.loadPerOwner(cluster)
 		}
@@ -159,47 +162,48 @@ func (f *readerPlanner) ownerLoads() map[string]uint64 {
 // readerLoads returns, for each replica, the total weight of the clusters that it is assigned to read.
 func (f *readerPlanner) readerLoads() map[string]uint64 {
 	out := map[string]uint64{}
-	for cluster, c := range f.next {
+	for cluster, c := range f.nextReaders {
 		for _, r := range slices.Concat(c.owners, c.standbys) {
-			out[r] += f.weights[cluster]
+			out[r] += f.clusterWeights[cluster]
 		}
 	}
 	return out
 }
 
 func (f *readerPlanner) chooseStandbys() {
-	// busy returns the replicas that read a cluster anyway. The list always has an entry for view.leader, even if that
-	// is "".
-	busy := func(cluster string) []string {
-		return slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(f.next[cluster].owners), f.view.leader))))
+	// otherReaders returns the replicas that read a cluster without being standbys: its owners, and the leader if it
+	// reads all clusters. If the leader does not, the list holds "" instead, so the count below is the same in both
+	// cases.
+	otherReaders := func(cluster string) []string {
+		return slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(f.nextReaders[cluster].owners), f.view.leaderReadingAll))))
 	}
 	for _, cluster := range f.clusters {
-		c := f.next[cluster]
+		c := f.nextReaders[cluster]
 		c.standbys = slices.DeleteFunc(f.filterCandidates(f.view.crews[cluster].standbys),
-			func(r string) bool { return slices.Contains(busy(cluster), r) })
-		f.next[cluster] = c
+			func(r string) bool { return slices.Contains(otherReaders(cluster), r) })
+		f.nextReaders[cluster] = c
 	}
 	for _, cluster := range f.clusters {
-		c, taken := f.next[cluster], busy(cluster)
-		c.standbys = f.resizeReplicas(cluster, c.standbys, max(readersPerCluster+1-len(taken), 0), f.readerLoads(), taken)
-		f.next[cluster] = c
+		c, taken := f.nextReaders[cluster], otherReaders(cluster)
+		c.standbys = f.resizeReaderList(cluster, c.standbys, max(readersPerCluster+1-len(taken), 0), f.readerLoads(), taken)
+		f.nextReaders[cluster] = c
 	}
 	if f.view.steady {
-		others := slices.DeleteFunc(slices.Clone(f.candidates), func(r string) bool { return r == f.view.leader })
+		others := slices.DeleteFunc(slices.Clone(f.candidates), func(r string) bool { return r == f.view.leaderReadingAll })
 		f.balanceRole(others, f.readerLoads(), func(c crew) []string { return c.standbys },
-			func(cluster string) uint64 { return f.weights[cluster] })
+			func(cluster string) uint64 { return f.clusterWeights[cluster] })
 	}
 }
 
-// resizeReplicas truncates or extends the list have to the length want, as far as there are candidates outside of
-// taken. It prefers replicas that have already read the cluster. This preference does not apply to a leader that reads
-// all clusters.
-func (f *readerPlanner) resizeReplicas(cluster string, have []string, want int, load map[string]uint64,
+// resizeReaderList returns the given list of a cluster's readers, cut or extended to the wanted length. It adds only
+// candidates that are not in taken, so the result may be shorter. It prefers healthy replicas, then those that have
+// already read the cluster (except a leader that reads all clusters), then those with the lowest load.
+func (f *readerPlanner) resizeReaderList(cluster string, have []string, want int, load map[string]uint64,
 	taken []string) []string {
 	free := slices.DeleteFunc(slices.Clone(f.candidates),
 		func(r string) bool { return slices.Contains(have, r) || slices.Contains(taken, r) })
 	cold := func(r string) int {
-		if f.view.hasCopy[r][cluster] && r != f.view.leader {
+		if f.view.hasReadCluster[r][cluster] && r != f.view.leaderReadingAll {
 			return 0
 		}
 		return 1
@@ -212,8 +216,8 @@ func (f *readerPlanner) resizeReplicas(cluster string, have []string, want int, 
 	return all[:min(want, len(all))]
 }
 
-// balanceRole reassigns clusters between replicas in one role, owner or standby. It stops when all loads are within a
-// tenth of the mean, or when no reassignment helps.
+// balanceRole evens out the replicas' loads by moving one role, owner or standby of a cluster, from one replica to
+// another. It stops when all loads are within a tenth of the mean, or when no move helps.
 func (f *readerPlanner) balanceRole(replicas []string, load map[string]uint64, role func(crew) []string,
 	cost func(string) uint64) {
 	var mean uint64
@@ -229,7 +233,7 @@ func (f *readerPlanner) balanceRole(replicas []string, load map[string]uint64, r
 					break
 				}
 				if cluster := f.bestClusterToMove(heavy, light, load[heavy]-load[light], role, cost); cluster != "" {
-					list := role(f.next[cluster])
+					list := role(f.nextReaders[cluster])
 					list[slices.Index(list, heavy)] = light
 					load[heavy], load[light] = load[heavy]-cost(cluster), load[light]+cost(cluster)
 					return true
@@ -243,8 +247,8 @@ func (f *readerPlanner) balanceRole(replicas []string, load map[string]uint64, r
 }
 
 // bestClusterToMove returns the cluster whose move best closes the gap between the loads of two replicas, or "" if no
-// move helps. The cluster's cost must be clearly smaller than the gap, so that a small change in the weights does not
-// move it back.
+// move helps. The load that moves, cost(cluster), must be at most four fifths of the gap. Otherwise a small change in
+// the clusters' weights could move the cluster back.
 func (f *readerPlanner) bestClusterToMove(from, to string, gap uint64, role func(crew) []string,
 	cost func(string) uint64) string {
 	best, least, session := "", gap, f.sessionOf(to)
@@ -252,8 +256,8 @@ func (f *readerPlanner) bestClusterToMove(from, to string, gap uint64, role func
 		return ""
 	}
 	for _, cluster := range f.clusters {
-		c, w := f.next[cluster], cost(cluster)
-		if !slices.Contains(role(c), from) || c.has(to) || f.view.frozen[cluster] || w > gap-gap/5 ||
+		c, w := f.nextReaders[cluster], cost(cluster)
+		if !slices.Contains(role(c), from) || c.has(to) || f.view.frozenClusters[cluster] || w > gap-gap/5 ||
 			f.trouble(session, cluster) > rankWell {
 			continue
 		}
@@ -264,18 +268,19 @@ func (f *readerPlanner) bestClusterToMove(from, to string, gap uint64, role func
 	return best
 }
 
-// remoteness ranks a session as the next owner of a shard. A lower rank is better. For a shard that has had an owner,
-// it prefers sessions that do not have to list the cluster first.
+// remoteness ranks a session as the next owner of a shard; a lower rank is better. The best rank goes to an assigned
+// owner of the shard's cluster. If the shard already has an owner, sessions that have read the cluster rank better than
+// those that would have to list it first.
 func (p *planner) remoteness(session string, r store.Shard) int {
 	c, crewed := p.view.crews[r.Cluster]
 	replica := ReplicaOf(session)
-	owner, warm := slices.Contains(c.owners, replica), p.view.hasCopy[replica][r.Cluster]
+	owner, warm := slices.Contains(c.owners, replica), p.view.hasReadCluster[replica][r.Cluster]
 	switch {
 	case !crewed && p.isCold(session, r):
 		return 1
 	case !crewed, owner && (warm || r.Owner == ""):
 		return 0
-	case warm && replica != p.view.leader:
+	case warm && replica != p.view.leaderReadingAll:
 		return 1
 	case warm:
 		return 2
@@ -287,12 +292,14 @@ func (p *planner) remoteness(session string, r store.Shard) int {
 	return 5
 }
 
-// belongs reports whether load balancing may move a shard to a session.
+// belongs reports whether load balancing may move a shard to a session. The session must have the best rank for the
+// shard (see remoteness), and the shard's cluster must not be excluded from rebalancing.
 func (p *planner) belongs(r store.Shard, session string) bool {
-	return p.remoteness(session, r) == 0 && !p.view.frozen[r.Cluster]
+	return p.remoteness(session, r) == 0 && !p.view.frozenClusters[r.Cluster]
 }
 
-// strays reports whether a shard's owner is not one of the owners assigned to the shard's cluster.
+// strays reports whether a shard is on the wrong replica: its cluster has assigned owners, and the replica that runs
+// the shard is not among them.
 func (p *planner) strays(r store.Shard) bool {
 	c, crewed := p.view.crews[r.Cluster]
 	return crewed && !slices.Contains(c.owners, ReplicaOf(r.Owner))
@@ -302,5 +309,5 @@ func (p *planner) strays(r store.Shard) bool {
 // cluster.
 func (p *planner) wouldWait(r store.Shard, session string) bool {
 	_, crewed := p.view.crews[r.Cluster]
-	return crewed && p.view.hasCopy[ReplicaOf(r.Owner)][r.Cluster] && !p.view.hasCopy[ReplicaOf(session)][r.Cluster]
+	return crewed && p.view.hasReadCluster[ReplicaOf(r.Owner)][r.Cluster] && !p.view.hasReadCluster[ReplicaOf(session)][r.Cluster]
 }

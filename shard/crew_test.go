@@ -24,7 +24,7 @@ type crewWorld struct {
 
 func newCrewWorld(t *testing.T, replicas int, objects []int) *crewWorld {
 	w := &crewWorld{T: t, listing: map[[2]string]int{}, v: View{Weights: map[string]map[string]uint64{}, Rested: true,
-		Vacated: map[string]bool{}, crewView: crewView{crews: map[string]crew{}, frozen: map[string]bool{}}}}
+		Vacated: map[string]bool{}, crewView: crewView{crews: map[string]crew{}, frozenClusters: map[string]bool{}}}}
 	for i := range replicas {
 		w.all = append(w.all, fmt.Sprintf("r%d-disk", i))
 		w.start(w.all[i])
@@ -61,7 +61,7 @@ func (w *crewWorld) kill(replica string) {
 func (w *crewWorld) elect(replica string) {
 	w.leader = replica
 	if w.readsAll {
-		w.v.leader = replica
+		w.v.leaderReadingAll = replica
 	}
 	for cluster := range w.v.crews {
 		w.v.crews[cluster] = crew{}
@@ -69,22 +69,22 @@ func (w *crewWorld) elect(replica string) {
 }
 
 func (w *crewWorld) reads(replica, cluster string) bool {
-	return replica == w.v.leader || w.v.crews[cluster].has(replica) ||
+	return replica == w.v.leaderReadingAll || w.v.crews[cluster].has(replica) ||
 		slices.ContainsFunc(w.v.Shards, func(r store.Shard) bool { return r.Cluster == cluster && Concerns(r, replica) })
 }
 
 // round lets the replicas read and the leader plan once, and reports whether anything has changed.
 func (w *crewWorld) round() (busy bool) {
-	w.v.hasCopy = map[string]map[string]bool{}
+	w.v.hasReadCluster = map[string]map[string]bool{}
 	w.v.MayMove = len(w.v.Sessions) == len(w.all)
 	w.v.steady = w.v.MayMove
 	for _, s := range w.v.Sessions {
 		replica := ReplicaOf(s)
-		w.v.hasCopy[replica] = map[string]bool{}
+		w.v.hasReadCluster[replica] = map[string]bool{}
 		for cluster := range w.v.crews {
 			at, warm := [2]string{replica, cluster}, w.listing[[2]string{replica, cluster}] > 2
-			w.v.hasCopy[replica][cluster] = warm
-			w.v.steady = w.v.steady && (warm || replica != w.v.leader)
+			w.v.hasReadCluster[replica][cluster] = warm
+			w.v.steady = w.v.steady && (warm || replica != w.v.leaderReadingAll)
 			if w.reads(replica, cluster) {
 				w.listing[at]++
 				busy = busy || !warm
@@ -116,10 +116,10 @@ func (w *crewWorld) judge(cmd *store.TableCommand) {
 			continue
 		}
 		live := slices.Contains(w.v.Sessions, old.Owner)
-		if live && w.v.frozen[r.Cluster] && !w.v.Vacated[old.Owner] {
+		if live && w.v.frozenClusters[r.Cluster] && !w.v.Vacated[old.Owner] {
 			w.Fatalf("shard %d of the frozen cluster %s moves to %s", r.ID, r.Cluster, to)
 		}
-		ready := func(s string) bool { return w.v.hasCopy[ReplicaOf(s)][r.Cluster] && !w.v.Vacated[s] }
+		ready := func(s string) bool { return w.v.hasReadCluster[ReplicaOf(s)][r.Cluster] && !w.v.Vacated[s] }
 		if !ready(to) && (ready(old.Owner) || !live && slices.ContainsFunc(w.v.Sessions, ready)) {
 			w.Fatalf("shard %d of %s goes from %s to %s, which has not read it", r.ID, r.Cluster, old.Owner, to)
 		}
@@ -151,7 +151,7 @@ func (w *crewWorld) checkReaders() {
 	w.Helper()
 	for cluster, c := range w.v.crews {
 		all := slices.DeleteFunc(slices.Clone(w.all), func(r string) bool {
-			return !w.reads(r, cluster) || r == w.v.leader
+			return !w.reads(r, cluster) || r == w.v.leaderReadingAll
 		})
 		if len(all) < readersPerCluster || len(all) > max(readersPerCluster, len(c.owners)) {
 			w.Fatalf("%s is read by %v; its crew is %+v", cluster, all, c)
@@ -225,7 +225,7 @@ func TestRandomCrews(t *testing.T) {
 				}
 			}
 			clear(w.v.Vacated)
-			clear(w.v.frozen)
+			clear(w.v.frozenClusters)
 			w.startAll()
 			w.settle()
 			w.checkReaders()
@@ -259,6 +259,6 @@ func (w *crewWorld) disturb(r *rand.Rand, objects int) {
 	case 5:
 		w.v.Vacated = map[string]bool{session: true}
 	case 6:
-		w.v.frozen = map[string]bool{cluster: true}
+		w.v.frozenClusters = map[string]bool{cluster: true}
 	}
 }

@@ -2,15 +2,16 @@ package shard
 
 import "github.com/fleetgate/fleetgate/cluster/store"
 
-// Current returns the shards for which this session knows the newest endpoints. A shard qualifies if the session
-// receives its cluster's changes, has committed the shard's first sweep, and has sent every later endpoint change ahead
-// of the Raft log. index is the highest log index that the controllers of these shards have committed.
+// Current returns the shards for which this session knows the newest endpoints. For such a shard, the session receives
+// the cluster's changes, and has committed its first sweep (a full comparison of the compiled records with the store).
+// It has also sent every later endpoint change directly to the other replicas, without waiting for the Raft log. index
+// is the highest log index that the controllers of these shards have committed.
 func (m *Manager) Current() (shards []store.Shard, index uint64) {
 	return m.selectWatchedShards(func(c *Controller) bool { return c.current.Load() })
 }
 
-// Following is like Current, but returns the shards that have current endpoints while other records still wait for a
-// Secret or a ConfigMap.
+// Following is like Current, but returns the shards whose endpoints are up to date although other records of the shard
+// still wait for a Secret or a ConfigMap. It omits the shards that Current returns.
 func (m *Manager) Following() (shards []store.Shard, index uint64) {
 	return m.selectWatchedShards(func(c *Controller) bool { return c.following.Load() && !c.current.Load() })
 }
@@ -28,8 +29,8 @@ func (m *Manager) selectWatchedShards(selected func(*Controller) bool) (shards [
 	return shards, index
 }
 
-// noteCurrent sets the controller's current and following flags from a proposal that was committed or turned out to be
-// empty.
+// noteCurrent records whether the shard's endpoints are up to date, for Manager.Current and Manager.Following. The
+// caller passes a proposal that was committed or had nothing to commit. Once set, the two flags stay set.
 func (c *Controller) noteCurrent(p proposal) {
 	c.current.Store(c.current.Load() || p.current)
 	c.following.Store(c.following.Load() || p.following)

@@ -13,8 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Earlier versions of routes, Gateways and ListenerSets can still be served, for example after a rollback. While an
-// earlier version is served, the shard's owner keeps its references up to date; see translate.Compiler.SetEarlier.
+// Earlier versions of routes, Gateways and ListenerSets can still be served, for example after a rollback. While such a
+// version is served, the shard's owner resolves the version's references again whenever the referenced objects change;
+// see translate.Compiler.SetEarlier.
 
 // Resolve returns an earlier version of a route, with its references resolved against the cluster's current objects.
 // known is false if this session has not read enough of the cluster to resolve them.
@@ -29,8 +30,8 @@ func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Conte
 }
 
 // Protection returns a hash of the AccessPolicies that would apply to an earlier version of a route; see
-// translate.Protection. If this session has not read the cluster, it returns the hash that the version was compiled
-// with.
+// translate.Protection. If this session has not read the cluster, it returns the hash of the policies that applied when
+// the version was compiled.
 func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 	events, synced := m.routeDependencies(route)
 	if !synced {
@@ -41,8 +42,9 @@ func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 	return translate.Protection(cfg, events, earlier)
 }
 
-// Foresee predicts how an earlier version of a route would route requests; see translate.Foresee. If this session has
-// not read the cluster, it returns the version unchanged.
+// Foresee predicts how an earlier version of a route would route requests once all its AccessPolicies are enforced.
+// known holds other versions of the route, which supply the policies' settings; see translate.Foresee. If this session
+// has not read the cluster, Foresee returns earlier unchanged.
 func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content {
 	events, synced := m.routeDependencies(route)
 	if !synced {
@@ -53,8 +55,8 @@ func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.
 	return translate.Foresee(cfg, events, route, earlier, known)
 }
 
-// routeDependencies returns the objects that a route in a namespace can depend on, and reports whether the cluster is
-// synced.
+// routeDependencies returns the objects that a route in a namespace can depend on, and reports whether the cluster has
+// been read completely.
 func (c *cache) routeDependencies(namespace string) (events []event.Event, synced bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,22 +72,25 @@ func (c *cache) routeDependencies(namespace string) (events []event.Event, synce
 	return events, c.synced
 }
 
-// routeDependencies is like cache.routeDependencies, but known is also false if this session may have missed changes.
+// routeDependencies returns the cached objects that the route with key k can depend on. known is false if this session
+// has not read the route's cluster completely, or may have missed changes in it.
 func (m *Manager) routeDependencies(k store.Key) (events []event.Event, known bool) {
 	events, synced := m.peek(k.Cluster).routeDependencies(k.Namespace)
 	return events, synced && (m.cfg.Hears == nil || m.cfg.Hears(k.Cluster)) && !m.IsUnproven(k.Cluster)
 }
 
-// hasEarlier reports whether a record has an earlier version that can become outdated.
+// hasEarlier reports whether a record has an earlier version that must be kept up to date: the target of a rollback, or
+// a previous version that refers to another namespace and so depends on a ReferenceGrant.
 func hasEarlier(r *store.Record) bool {
-	return r != nil && canHaveAccessPolicy(r.Key) && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
+	return r != nil && canHaveAccessPolicy(r.Key) && (r.Rollback != nil || refersToOtherNamespace(r.Key, r.Prev))
 }
 
-func crossesNamespaces(k store.Key, c *store.Content) bool {
+func refersToOtherNamespace(k store.Key, c *store.Content) bool {
 	return c != nil && slices.ContainsFunc(c.Refs, func(ref store.Key) bool { return ref.Namespace != k.Namespace })
 }
 
-// notifyEarlier notifies the controllers of each record whose earlier versions a log entry may have changed.
+// notifyEarlier finds the records whose earlier versions a log entry may have changed, and passes their keys to the
+// running controllers.
 func (m *Manager) notifyEarlier(e store.Event) {
 	for _, change := range e.Changes {
 		if !hasEarlier(change.Was) && !hasEarlier(change.Record) {
@@ -99,7 +104,8 @@ func (m *Manager) notifyEarlier(e store.Event) {
 	}
 }
 
-// earlierChanged marks a record so that its earlier versions are read again. It ignores records of other shards.
+// earlierChanged marks a record, so that compileEarlier reads the record's earlier versions from the store again. It
+// ignores records of other shards.
 func (c *Controller) earlierChanged(k store.Key) {
 	if !c.shard.Covers(k) {
 		return
@@ -110,7 +116,7 @@ func (c *Controller) earlierChanged(k store.Key) {
 	c.signal()
 }
 
-// compileEarlier passes the earlier versions of the records that earlierChanged has marked to the compiler.
+// compileEarlier gives the compiler the earlier versions of each record that earlierChanged has marked.
 func (c *Controller) compileEarlier() error {
 	c.mu.Lock()
 	marked := c.earlier
@@ -138,7 +144,7 @@ func (c *Controller) compileEarlier() error {
 		if r != nil {
 			rollback, previous = c.db.Earlier(r)
 		}
-		if c.paused || !crossesNamespaces(k, previous) ||
+		if c.paused || !refersToOtherNamespace(k, previous) ||
 			k.Kind != record.KindRoute && c.level < format.EarlierListeners {
 			previous = nil
 		}
@@ -151,7 +157,8 @@ func (c *Controller) compileEarlier() error {
 	return nil
 }
 
-// addEarlier implements add for an operation of the kind record.KindEarlier.
+// addEarlier queues an operation that updates an earlier version of a record (kind record.KindEarlier). If the group's
+// format level is too low for such updates, it marks the rollback to be ended instead.
 func (c *Controller) addEarlier(op store.Op) {
 	switch {
 	case op.Content == nil:
@@ -163,14 +170,16 @@ func (c *Controller) addEarlier(op store.Op) {
 	}
 }
 
-// outdatedRollback identifies a rollback that must end. Its key has the kind record.KindEarlier.
+// outdatedRollback identifies a rollback that must end. key has the kind record.KindEarlier, and names both the record
+// and the version that it was rolled back to.
 type outdatedRollback struct {
 	key    store.Key
 	reason string
 }
 
-// endOutdated ends the rollbacks in c.outdated. A rollback must end if an AccessPolicy forbids it. It must also end if
-// it has lost a ReferenceGrant and the group's format level is too low to update the rollback's content.
+// endOutdated ends the rollbacks in c.outdated. A rollback must end if its version would let other requests pass the
+// route's AccessPolicies. It must also end if a ReferenceGrant that it needs was withdrawn, and the group's format
+// level is too low to update the rollback's content.
 func (c *Controller) endOutdated(ctx context.Context) {
 	for _, o := range c.outdated {
 		k, hash := o.key.Replaces()

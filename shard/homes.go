@@ -5,14 +5,16 @@ package shard
 import "slices"
 
 // A home is a shard's original session, which the shard has left or is about to leave because that session cannot read
-// the shard's cluster. The shard still counts towards the load of its home, and returns there after recovery. Otherwise
-// a fault in one cluster would upset the balance, and move the shards of other clusters.
+// the shard's cluster. The shard still counts towards that session's load, and returns when the session can read the
+// cluster again. Otherwise a fault in one cluster would change the sessions' loads, and rebalancing would move the
+// shards of other clusters.
 type home struct {
 	session   string
 	recovered bool // the session can read the cluster again
 }
 
-// addHomes records in the view the original session of each shard that a cluster fault has displaced.
+// addHomes records in the view the original session of each shard that has moved, or must move, because that session
+// cannot read the shard's cluster.
 func (l *Leader) addHomes(v *View, live map[string]Heartbeat) {
 	next := map[uint64]string{}
 	for _, r := range v.Shards {

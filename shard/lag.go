@@ -10,29 +10,30 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// lags detects sessions whose copy of a cluster is behind another session's copy, by comparing their marks
-// (record.Mark). If a cluster is equally slow for all sessions, no session lags.
+// lags detects sessions whose cache of a cluster is behind another session's cache. It compares their marks
+// (record.Mark), which tell up to which resourceVersion a cache has every change. If a cluster is equally slow for all
+// sessions, no session lags.
 type lags struct {
 	mu        sync.Mutex
-	byReplica map[string]*sessionMarks // by replica
+	byReplica map[string]*sessionMarks // by replica ID; holds only the session that reported last
 }
 
-// sessionMarks holds the marks that one session has reported to the leader. It is kept across Raft terms, because the
-// session also remembers which marks it has already sent.
+// sessionMarks holds the marks (record.Mark) that one session has reported to the leader. The leader keeps them across
+// Raft terms, because a session does not resend marks that it has already sent.
 type sessionMarks struct {
 	session string
 	marks   map[string]record.Marks   // by cluster
 	missing map[string]missingChanges // by cluster
 }
 
-// missingChanges holds marks that a session has not reached yet, and the time at which other sessions were seen to have
-// them.
+// missingChanges describes the changes in a cluster that one session's cache lacks. It holds the marks (record.Mark) of
+// other sessions that are ahead, and the time at which the leader noticed this.
 type missingChanges struct {
 	marks record.Marks
 	since time.Time
 }
 
-// take records the marks of a heartbeat.
+// take stores the marks (record.Mark) from a heartbeat, and forgets those of clusters that the session no longer reads.
 func (l *lags) take(b Heartbeat) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +75,7 @@ func (l *lags) update(live map[string]Heartbeat, now time.Time) map[string]map[s
 		}
 		out[r.session] = map[string]time.Time{}
 		for cluster, own := range r.marks {
-			if next := before[cluster].advance(own, copies[cluster], now); len(next.marks) > 0 {
+			if next := before[cluster].stillMissing(own, copies[cluster], now); len(next.marks) > 0 {
 				r.missing[cluster], out[r.session][cluster] = next, next.since
 			}
 		}
@@ -82,10 +83,13 @@ func (l *lags) update(live map[string]Heartbeat, now time.Time) map[string]map[s
 	return out
 }
 
-// advance returns the marks in k that the session's copy has still not reached. If none remain, it returns the marks
-// that the copy lacks now. Only marks with a Sum are compared, because a copy that holds back deletions differs from
-// other copies on purpose.
-func (k missingChanges) advance(own record.Marks, all []record.Marks, now time.Time) missingChanges {
+// stillMissing returns what a session's cache of a cluster still lacks. own holds that cache's marks, and all holds the
+// marks of every live session. While any of the receiver's marks is still missing, the result keeps those marks and
+// their start time. Otherwise it starts again with the marks that are missing now.
+//
+// Marks without a Sum (a hash of the cached objects) are not compared, because a cache that holds back deletions
+// differs from the others on purpose.
+func (k missingChanges) stillMissing(own record.Marks, all []record.Marks, now time.Time) missingChanges {
 	lacks := func(place record.Place, m record.Mark) bool {
 		mine, followed := own[place]
 		return followed && (mine.Sum != 0 || mine == record.Mark{}) && !mine.Covers(m)
@@ -111,8 +115,8 @@ func (k missingChanges) advance(own record.Marks, all []record.Marks, now time.T
 	return k
 }
 
-// explain returns b with a problem added to its report for each cluster in which the session lags. A session cannot
-// detect its own lag.
+// explain returns the heartbeat with a problem added to its report for each cluster in which the session has lagged for
+// at least worseFor. The leader must add these problems, because a session cannot detect its own lag.
 func (l *lags) explain(b Heartbeat, now time.Time) Heartbeat {
 	l.mu.Lock()
 	defer l.mu.Unlock()

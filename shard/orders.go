@@ -14,9 +14,9 @@ import (
 // large enough to assign readers. A replica that gets no Orders, for example from a leader of an earlier release, reads
 // all clusters.
 type Orders struct {
-	// Read lists the clusters that the replica must read, in addition to the clusters of its shards.
+	// Read lists the clusters that the replica must read. It must also read the clusters of the shards that it owns.
 	Read []string `json:",omitempty"`
-	// Unchanged means that the leader has not assigned readers yet, so the previous assignment still applies.
+	// Unchanged means that the leader has not assigned readers yet, so the replica keeps reading the same clusters.
 	Unchanged bool `json:",omitempty"`
 }
 
@@ -35,7 +35,7 @@ func (l *Leader) Orders(session string) *Orders {
 		}
 	}
 	if report := l.seen[session].Report; report != nil && l.crews != nil {
-		for _, c := range report.Clusters { // The replica may have a --cluster flag that the leader does not have yet.
+		for _, c := range report.Clusters { // The replica's --cluster flags may name a cluster unknown to the leader.
 			if _, crewed := l.crews[c.Name]; c.Fixed && !crewed {
 				out.Read = append(out.Read, c.Name)
 			}
@@ -44,8 +44,8 @@ func (l *Leader) Orders(session string) *Orders {
 	return out
 }
 
-// IsLarge reports whether a group with the given members is large enough to assign readers to each cluster. Members
-// that are different disks of the same pod count once.
+// IsLarge reports whether a Raft group with the given member IDs is large enough that only some replicas read each
+// cluster. It counts pods, because a pod whose disk was replaced can appear under several member IDs.
 func IsLarge(members []string) bool {
 	pods := map[string]bool{}
 	for _, id := range members {
@@ -55,7 +55,8 @@ func IsLarge(members []string) bool {
 	return len(pods) > maxSmallGroupSize
 }
 
-// Concerns reports whether a replica owns a shard, is its next owner, or has the shard placed on it by an operator.
+// Concerns reports whether a replica owns a shard, is the shard's next owner, or was chosen for the shard by an
+// operator.
 func Concerns(r store.Shard, replica string) bool {
 	return ReplicaOf(r.Owner) == replica || ReplicaOf(r.Next) == replica || r.Placed == replica
 }
@@ -67,35 +68,35 @@ func (l *Leader) hasCrews() bool {
 // addCrews adds the current reader assignments to a view, along with all inputs needed to compute the next assignments.
 func (l *Leader) addCrews(v *View, live map[string]Heartbeat) {
 	if !l.hasCrews() {
-		l.setCrews(nil)
+		l.setReaderAssignments(nil)
 		return
 	}
-	c := crewView{crews: map[string]crew{}, hasCopy: map[string]map[string]bool{}, frozen: map[string]bool{},
+	c := crewView{crews: map[string]crew{}, hasReadCluster: map[string]map[string]bool{}, frozenClusters: map[string]bool{},
 		steady: v.MayMove && len(live) >= len(l.Members())}
 	if l.Store.Level() < format.Writers {
-		c.leader = ReplicaOf(l.Session)
+		c.leaderReadingAll = ReplicaOf(l.Session)
 	}
 	for _, cluster := range l.Watched() {
 		c.crews[cluster] = l.crews[cluster]
 	}
 	for _, b := range live {
 		for i := 0; b.Report != nil && i < len(b.Report.Held); i++ {
-			c.frozen[b.Report.Held[i].Cluster] = true
+			c.frozenClusters[b.Report.Held[i].Cluster] = true
 		}
 	}
 	for session, b := range live {
-		c.hasCopy[ReplicaOf(session)] = map[string]bool{}
+		c.hasReadCluster[ReplicaOf(session)] = map[string]bool{}
 		for _, cluster := range b.Reads {
-			c.hasCopy[ReplicaOf(session)][cluster] = true
-			c.steady = c.steady && (len(v.Weights[cluster]) > 0 || c.frozen[cluster])
+			c.hasReadCluster[ReplicaOf(session)][cluster] = true
+			c.steady = c.steady && (len(v.Weights[cluster]) > 0 || c.frozenClusters[cluster])
 		}
 	}
 	attempts := readProgressByCluster(live, v.Unread)
 	for cluster := range c.crews {
 		if a := attempts[cluster]; len(a.reading) == 0 {
-			c.frozen[cluster] = true
-			for _, replica := range a.synced { // A copy that is out of date is still better than none.
-				c.hasCopy[replica][cluster] = true
+			c.frozenClusters[cluster] = true
+			for _, replica := range a.synced { // No replica is up to date, so prefer those with an old cache.
+				c.hasReadCluster[replica][cluster] = true
 			}
 		}
 	}
@@ -105,7 +106,7 @@ func (l *Leader) addCrews(v *View, live map[string]Heartbeat) {
 	v.crewView = c
 }
 
-func (l *Leader) setCrews(crews map[string]crew) {
+func (l *Leader) setReaderAssignments(crews map[string]crew) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.crews = crews
@@ -115,6 +116,6 @@ func (l *Leader) setCrews(crews map[string]crew) {
 func (l *Leader) formCrews(v *View) {
 	if v.crews != nil {
 		v.crews = formCrews(*v)
-		l.setCrews(v.crews)
+		l.setReaderAssignments(v.crews)
 	}
 }

@@ -10,22 +10,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A single object must never block a whole cluster. Nothing of a cluster is served until the cluster is complete
-// (store.Shard.Complete). Shard owners therefore write a record.Placeholder for each referenced record that they cannot
-// write.
+// A single object must never block a whole cluster. Nothing of a cluster is served until every record that another
+// record refers to exists (store.Shard.Complete). Shard owners therefore write a record.Placeholder for each referenced
+// record whose real content they cannot write.
 
-// answerPatience is how long a sweep waits for objects that were requested by name. The time counts only while the
-// cluster is reachable, and restarts whenever an answer arrives.
+// answerPatience is how long a sweep (a full comparison of a shard's records with the store) waits for objects that are
+// fetched by name, such as Secrets. The wait restarts whenever the API server answers such a request, and for as long
+// as the cluster is unreachable.
 const answerPatience = 10 * time.Second
 
-// waived reports whether a sweep may finish without a record that still waits for a requested object. A Gateway's
-// record is never waived, because its proxies would lose their whole configuration.
+// waived reports whether the controller has waited long enough for an object, such as a Secret, that the record with
+// key k needs. The shard then counts as compiled without that record. This never applies to a Gateway's record, because
+// the Gateway's proxies would lose their whole configuration.
 func (c *Controller) waived(now time.Time, k store.Key) bool {
 	return k.Kind != record.KindGateway && now.Sub(c.onDemand.progress) >= answerPatience
 }
 
-// placeholders returns the operations that write the missing placeholders. It skips keys that already have an operation
-// in besides.
+// placeholders returns operations that write a record.Placeholder for each referenced record that is not in the store
+// and cannot be written yet. The besides argument holds the operations that are already being proposed; their keys are
+// skipped.
 func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []store.Op) {
 	table := c.db.Shards(c.shard.Cluster)
 	if c.db.Level() < format.Placeholders ||
@@ -51,7 +54,7 @@ func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []stor
 		}
 		op := store.Op{Key: k, Content: new(record.Placeholder())}
 		size += sizeOf(op)
-		if size > maxEntry { // The remaining placeholders follow after this proposal returns.
+		if size > maxEntry { // The remaining placeholders go into a later proposal.
 			break
 		}
 		ops, c.placed[k] = append(ops, op), true

@@ -9,30 +9,31 @@ import (
 )
 
 // A new owner compiles a whole shard before it proposes anything. When a replica is lost, the remaining replicas get
-// dozens of shards at once, most of which have nothing to propose. Shards with a recent change are compiled first (see
-// turns), so that the change waits for only one shard.
+// dozens of shards at once, most of which have nothing to propose. Shards in which an object changed recently are
+// therefore compiled first (see turns). Such a change then waits only for its own shard to compile, rather than for all
+// of them.
 
-// recentWindow is how long a change counts as recent. It covers the time that a change may wait for its shard's next
-// owner.
+// recentWindow is how long a change to an object counts as recent. It is at least as long as a shard may take to get a
+// new owner, so that changes made in the meantime still count.
 const recentWindow = 15 * time.Second
 
 // recent records when an object last changed in each namespace, and who changed each object. It forgets changes that
 // are older than recentWindow.
 type recent struct {
-	newer, older changeSet
+	newer, older changesInWindow
 	since        time.Time // when newer was created
 }
 
-type changeSet struct {
-	times   map[string]time.Time // by namespace
-	authors map[event.Ref]string
+type changesInWindow struct {
+	lastChangeTimes map[string]time.Time // by namespace
+	authors         map[event.Ref]string
 }
 
 func (r *recent) record(e event.Event, now time.Time) {
 	if now.Sub(r.since) > recentWindow {
-		r.newer, r.older, r.since = changeSet{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
+		r.newer, r.older, r.since = changesInWindow{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
 	}
-	r.newer.times[owningNamespace(e)] = now
+	r.newer.lastChangeTimes[owningNamespace(e)] = now
 	delete(r.older.authors, e.Ref())
 	delete(r.newer.authors, e.Ref())
 	if e.By != "" {
@@ -42,8 +43,8 @@ func (r *recent) record(e event.Event, now time.Time) {
 
 // author returns who recently changed an object, or "" if that is unknown.
 func (r *recent) author(e event.Event, now time.Time) string {
-	for _, c := range []changeSet{r.newer, r.older} {
-		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.times[owningNamespace(e)]) <= recentWindow {
+	for _, c := range []changesInWindow{r.newer, r.older} {
+		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.lastChangeTimes[owningNamespace(e)]) <= recentWindow {
 			return by
 		}
 	}
@@ -52,7 +53,7 @@ func (r *recent) author(e event.Event, now time.Time) string {
 
 // changed reports whether an object of a shard has changed recently.
 func (r *recent) changed(s store.Shard, now time.Time) bool {
-	for _, times := range []map[string]time.Time{r.newer.times, r.older.times} {
+	for _, times := range []map[string]time.Time{r.newer.lastChangeTimes, r.older.lastChangeTimes} {
 		for namespace, at := range times {
 			if now.Sub(at) <= recentWindow && Contains(s, namespace) {
 				return true
@@ -62,7 +63,8 @@ func (r *recent) changed(s store.Shard, now time.Time) bool {
 	return false
 }
 
-// owningNamespace returns the namespace whose shard compiles an object.
+// owningNamespace returns the namespace that decides which shard compiles an object: the object's namespace or, for a
+// Namespace object, its name.
 func owningNamespace(e event.Event) string {
 	if e.Kind == "Namespace" {
 		return e.Name
@@ -70,8 +72,8 @@ func owningNamespace(e event.Event) string {
 	return e.Namespace
 }
 
-// noteChanges records events as recent changes. It clears the quiet flag of each affected controller, so that the
-// controller no longer yields to other shards. The caller must hold c.mu.
+// noteChanges records events as recent changes. If an event belongs to a controller's shard, it clears that
+// controller's quiet flag, so that the controller no longer lets other shards compile first. The caller must hold c.mu.
 func (c *cache) noteChanges(events []event.Event) {
 	now := time.Now()
 	for _, e := range events {

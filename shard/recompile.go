@@ -6,11 +6,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// revision returns the compiler revision (translate.Revision) that a shard or a heartbeat states. Releases that do not
-// state a revision have revision 1.
+// revision returns the effective compiler revision (translate.Revision), given the number stated in a shard or a
+// heartbeat. Releases that predate the number state 0, which counts as revision 1.
 func revision(stated int) int { return max(stated, 1) }
 
-// avoidOlderCompilers marks a session as outdated if another live session has a newer compiler. See planner.undoes.
+// avoidOlderCompilers adds to View.Outdated each live session whose compiler is older than the newest compiler of any
+// live session. See planner.undoes.
 func avoidOlderCompilers(v *View, live map[string]Heartbeat) {
 	newest, compilers := 0, map[string]int{}
 	for s, b := range live {
@@ -28,9 +29,11 @@ func avoidOlderCompilers(v *View, live map[string]Heartbeat) {
 }
 
 // undoes reports whether assigning a shard to a session could downgrade the shard's records, because the session's
-// compiler may be older than the compiler that wrote them. The session then gets the shard only if no newer session can
-// take it. All other shards may go to any session. Otherwise the first upgraded replica would collect the shards of
-// every replica that restarts after it.
+// compiler may be older than the compiler that wrote them. If so, the session gets the shard only if no session with a
+// newer compiler can take it.
+//
+// An outdated session may still get any shard that it cannot downgrade. If it got no shards at all, the first upgraded
+// replica would collect the shards of every replica that restarts after it.
 func (p *planner) undoes(session string, r store.Shard) bool {
 	newerOwner := p.live[r.Owner] && !p.view.Outdated[r.Owner]
 	return p.view.Outdated[session] && (r.Compiler == 0 || r.Compiler > p.view.compilers[session] || newerOwner)
@@ -42,8 +45,8 @@ func (c *Controller) recompiling() bool {
 	return c.stamped != c.revision && c.level >= format.Recompiling
 }
 
-// followLevel recompiles everything if the group's format level was raised. The next sweep marks the records that
-// differ only because of the new level.
+// followLevel recompiles everything if the group's format level has changed. When the controller next compares all its
+// records with the store, it marks as recompiled those that differ only because of the new level.
 func (c *Controller) followLevel() {
 	if level := c.db.Level(); level != c.level {
 		c.level, c.again, c.stamped = level, true, 0
@@ -51,8 +54,9 @@ func (c *Controller) followLevel() {
 	}
 }
 
-// sameObject reports whether two payloads of a record were compiled from the same version of its object, as far as the
-// payloads show. Two payloads of a valid secret differ only if the secret's content has changed.
+// sameObject reports whether two payloads of one record were compiled from the same version of the record's source
+// object, as far as the payloads show. It returns false for a valid secret, because two payloads of a valid secret
+// differ only if the Secret's content has changed.
 func sameObject(kind record.Kind, a, b []byte) bool {
 	if kind == record.KindSecret {
 		return sameSecretProblem(a, b)
@@ -60,8 +64,9 @@ func sameObject(kind record.Kind, a, b []byte) bool {
 	return record.ObjectIn(a) == record.ObjectIn(b)
 }
 
-// sameSecretProblem reports whether two secrets are unusable for the same reason. It ignores the messages, because
-// another compiler may word them differently. A problem that was written below format.Causes has no code.
+// sameSecretProblem reports whether two secret payloads are unusable for the same reason. It ignores the problems'
+// messages, because another compiler may word them differently. An empty code matches any code, because a problem that
+// was written at a format level below format.Causes has no code.
 func sameSecretProblem(a, b []byte) bool {
 	var x, y record.Secret
 	if record.Unmarshal(a, &x) != nil || record.Unmarshal(b, &y) != nil || x.Problem == nil || y.Problem == nil {
@@ -71,8 +76,9 @@ func sameSecretProblem(a, b []byte) bool {
 	return p.Reason == q.Reason && (p.Code == q.Code || p.Code == "" || q.Code == "")
 }
 
-// stamp marks the operations of a proposal that result only from recompilation. complete means that after this
-// proposal, every stored record is up to date with this compiler. The proposal then carries the compiler's revision.
+// stamp marks the operations of a proposal that result from a change of the compiler rather than of an object. complete
+// means that, once this proposal is applied, every stored record is up to date with this compiler. The proposal then
+// also carries the compiler's revision.
 func (c *Controller) stamp(p *store.PutCommand, complete bool) {
 	if !c.recompiling() {
 		return

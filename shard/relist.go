@@ -12,19 +12,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A ticket is a logical timestamp, starting at 1. For one cluster, tickets tell whether a session started a list
-// request before or after it saw a shard's epoch.
+// A ticket is a logical timestamp, starting at 1, from a counter that a session keeps for each cluster. The session
+// increments the counter when it sees a new epoch of a shard, and reads it before it starts a list request. Comparing
+// the two values tells whether the request started after the session saw the epoch.
 type ticket uint64
 
-// relisting is a pending request to list one record.Place again. Controllers wait for the list. The mutex of the cache
-// guards the fields.
+// relisting is a pending request to list the objects of one record.Place (a kind, possibly in one namespace) again.
+// Controllers wait for the result. cache.mu guards the fields.
 type relisting struct {
-	minTicket ticket // the list must start after this ticket was issued
-	lastErr   error  // error of the last attempt
-	stop      func()
+	earliestStart ticket // the list request must start at or after this logical time
+	lastErr       error  // error of the last attempt
+	stop          func()
 }
 
-// nextTicket issues a ticket for a shard epoch that the session has just seen.
+// nextTicket increments and returns the cluster's logical time. The session calls it when it sees a new epoch of a
+// shard.
 func (c *cache) nextTicket() ticket {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,28 +34,30 @@ func (c *cache) nextTicket() ticket {
 	return c.tickets
 }
 
-// requestRelist ensures that a place is listed after the given ticket was issued. It starts no new list if a suitable
-// list has finished or is pending. So one list serves all shards of a cluster that move together.
+// requestRelist ensures that a list request for the objects of a record.Place starts at or after the given logical
+// time. It starts no new request if a suitable one has finished or is pending. So when several shards of a cluster move
+// to this session together, one request serves them all.
 func (m *Manager) requestRelist(c *cache, cluster string, place record.Place, after ticket) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r := c.relistings[place]; r != nil {
-		r.minTicket = max(r.minTicket, after)
+		r.earliestStart = max(r.earliestStart, after)
 		return
 	}
 	if c.listed[place] >= after || place != wholeSource && m.cfg.Relist == nil {
 		return
 	}
 	ctx, stop := context.WithCancel(m.life)
-	c.relistings[place] = &relisting{minTicket: after, stop: stop}
+	c.relistings[place] = &relisting{earliestStart: after, stop: stop}
 	m.listing.Go(func() {
 		defer stop()
 		m.relistLoop(ctx, c, cluster, place)
 	})
 }
 
-// relistLoop lists a place until no controller needs a newer list. It continues even if the shards have moved away, so
-// that they do not return to a session that would fail again.
+// relistLoop lists the objects of a record.Place repeatedly, until a request that started late enough for every waiting
+// controller succeeds. It continues even if the shards have moved to other sessions. The failure thus stays visible,
+// and keeps the shards from returning to a session that would fail again.
 func (m *Manager) relistLoop(ctx context.Context, c *cache, cluster string, place record.Place) {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Longest: 2 * time.Second}
 	for {
@@ -75,7 +79,8 @@ func (m *Manager) relistLoop(ctx context.Context, c *cache, cluster string, plac
 	}
 }
 
-// recordListResult records the result of a list request, and reports whether another request must follow.
+// recordListResult records the result of a list request, and reports whether another request must follow. covers is the
+// logical time at which the request started.
 func (c *cache) recordListResult(place record.Place, covers ticket, err error, stopped bool) (more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,7 +93,7 @@ func (c *cache) recordListResult(place record.Place, covers ticket, err error, s
 			s.signal()
 		}
 	}
-	if stopped || c.listed[place] >= r.minTicket {
+	if stopped || c.listed[place] >= r.earliestStart {
 		delete(c.relistings, place)
 		return false
 	}
@@ -103,7 +108,8 @@ func (c *cache) stopListing() {
 	}
 }
 
-// failure returns the error that keeps a source without marks from catching up, or nil.
+// failure returns the error of the last failed Config.CatchUp call while that call is being retried, and nil otherwise.
+// Only sources that provide no record.Marks, such as directories, use the call.
 func (c *cache) failure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -113,7 +119,8 @@ func (c *cache) failure() error {
 	return nil
 }
 
-// IsUnproven reports whether the source of a cluster provides no marks and has failed to catch up (Config.CatchUp).
+// IsUnproven reports whether this replica cannot confirm that it has the newest objects of a cluster: the cluster's
+// source provides no record.Marks, and Config.CatchUp has failed.
 func (m *Manager) IsUnproven(cluster string) bool { return m.peek(cluster).failure() != nil }
 
 // waiting records the kinds whose watermarks a controller is waiting for, and when the wait began.
@@ -122,7 +129,7 @@ type waiting struct {
 	since time.Time
 }
 
-func (c *Controller) setWaiting(kinds []string, now time.Time) {
+func (c *Controller) setAwaitedKinds(kinds []string, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.waiting.kinds) == 0 {
@@ -132,7 +139,8 @@ func (c *Controller) setWaiting(kinds []string, now time.Time) {
 	c.followsMarks.Store(len(kinds) > 0)
 }
 
-// waits returns a problem for each cluster in which changes have been waiting for a watermark. The caller must hold mu.
+// waits returns a problem for each cluster in which a controller has been waiting for a watermark for at least
+// worseFor, or whose source has failed to catch up. The caller must hold mu.
 func (m *Manager) waits() (out []Problem) {
 	kinds := map[string][]string{}
 	for _, r := range m.running {

@@ -15,25 +15,27 @@ const (
 	probeExtension = 2 * time.Minute
 )
 
-// A scout is a replica that probes a cluster because some or all of the cluster's assigned readers cannot read it. The
-// fault may be in the readers' network path rather than in the API server. Replicas probe one at a time, so that few of
-// them list an API server that has just recovered. A replica whose probe succeeds keeps reading until the assigned
-// readers have recovered.
+// A scout is a replica's turn at probing a member cluster, that is, at trying to read it although other replicas are
+// assigned to do so. Probing starts when some or all of the assigned readers cannot read the cluster, because the fault
+// may be in their network path rather than in the API server. Replicas probe one at a time, so that few of them send
+// list requests to an API server that has just recovered. A replica whose probe succeeds keeps reading until the
+// assigned readers have recovered.
 type scout struct {
-	replica  string    // empty if the failure is too recent to start a probe
+	replica  string    // the probing replica; empty if the readers' failure is too recent to start probing
 	deadline time.Time // when the next replica takes over
 }
 
 // readProgress describes how far the live replicas have got in reading one member cluster. The lists are sorted.
 type readProgress struct {
 	reading    []string // replicas that have read the cluster and are not known to lag behind another replica
-	synced     []string // replicas that have a copy of the cluster, however old
+	synced     []string // replicas that have cached the cluster's objects, however old the cache is
 	idle       []string
 	anyBehind  bool // some replica is known to lag behind another
-	anyListing bool // some replica is connected but has no copy yet
+	anyListing bool // some replica is connected, but has not finished listing the cluster's objects
 }
 
-// readProgressByCluster returns the read progress of each cluster. unread is View.Unread.
+// readProgressByCluster returns the read progress of each cluster. unread is View.Unread: for each session, the
+// clusters that it reads less well than another session does.
 func readProgressByCluster(live map[string]Heartbeat, unread map[string]map[string]bool) map[string]readProgress {
 	out := map[string]readProgress{}
 	for _, session := range slices.Sorted(maps.Keys(live)) {

@@ -4,15 +4,16 @@ package shard
 
 import "time"
 
-// sickAfter is how long a session may lag behind the leader without applying any log entry before its shards move.
-// While the group extends its timeout for slow replicas, a stalled session gets as much time as a silent session.
+// sickAfter is how long a session may lag behind the leader without applying any log entry, before its shards move to
+// other sessions. While the group grants slow replicas extra time (Heartbeat.Grace), the limit rises to the time that a
+// session may go without sending a heartbeat.
 const sickAfter = 4 * time.Second
 
-// sickSessions detects the live sessions whose stores have stalled. A stalled session cannot compile, because it learns
-// of references from other shards, and of the identities of manifests, only through its store. It cannot drain a shard
-// either, because it never sees the new shard table.
+// sickSessions detects the live sessions whose stores have stopped applying log entries. Such a session cannot compile,
+// because it learns of references from other shards, and of the identities of manifests, only through its store. It
+// cannot hand a shard over either, because it never sees the new shard table.
 type sickSessions struct {
-	lagging map[string]applyProgress // by session: the index at which it lags behind the leader
+	lagging map[string]applyProgress // the progress of each session that lags behind the leader
 }
 
 // applyProgress is the log index that a session has applied, and the time since which that index has not changed.
@@ -21,7 +22,8 @@ type applyProgress struct {
 	since   time.Time // by the session's clock
 }
 
-// update takes the current heartbeats and the index that the leader has applied. It returns the unhealthy sessions.
+// update takes the current heartbeats and the log index that the leader has applied. It returns the unhealthy sessions:
+// those whose stores have stalled, and those that report a fault other than being slow.
 func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[string]bool {
 	behind, sick := map[string]applyProgress{}, map[string]bool{}
 	for session, b := range live {

@@ -14,37 +14,40 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Each session caches a copy of a member cluster. That copy may be older than the copy from which the shard's previous
-// owner wrote its records. So each write states how recent the writer's copy was, and the store keeps these marks as
-// the shard's watermarks.
+// Each session caches the objects of a member cluster. Its cache may be older than the cache from which the shard's
+// previous owner compiled the stored records. So each write carries record.Marks, which state for each kind how recent
+// the writer's cache was. The store keeps these marks as the shard's watermarks.
 //
-// A new owner compiles at once, but holds each record back until its copy has reached the watermarks of the kinds that
-// the record depends on. That usually takes no time and no API request. If the marks cannot be compared, a list request
-// that started after the owner saw its epoch is enough (see relist.go), because everything that earlier owners wrote is
-// older than that list.
+// A new owner compiles at once, but does not write a record until its cache has reached the watermarks of the kinds
+// that the record depends on. That usually takes no time and no API request. If the cache's marks cannot be compared
+// with the watermarks, the owner lists the objects again (see relist.go). A list request that starts after the session
+// has become the owner returns objects at least as new as any that an earlier owner saw.
 
-// wholeSource is the only record.Place of a source that provides no marks, such as a directory.
+// wholeSource is the record.Place that stands for all objects of a source that provides no record.Marks, such as a
+// directory.
 const wholeSource record.Place = ""
 
-// unknownWatermark is used for a place if it is unknown what earlier owners have seen. No copy can reach this
-// watermark.
+// unknownWatermark is the watermark to use if it is unknown which versions of the objects earlier owners have seen. No
+// cache can reach it, so only a new list request ends the wait.
 var unknownWatermark = record.Mark{Ahead: math.MaxUint64}
 
-// extent describes how up to date a session's copy of a cluster is. Its maps are immutable.
+// extent describes how up to date a session's cache of a cluster's objects is. Its maps are immutable.
 type extent struct {
-	synced      bool
-	marks       record.Marks            // nil if the source provides no marks
-	listTickets map[record.Place]ticket // the last ticket issued before the newest list started
+	synced         bool
+	marks          record.Marks            // nil if the source provides no marks
+	listStartTimes map[record.Place]ticket // the logical time at which the last successful list request started
 }
 
-// watermarks holds the marks that a controller's copy must reach before the controller may write records.
+// watermarks holds the marks that the session's object cache must reach before a controller may write records.
 type watermarks struct {
 	stored record.Marks // the shard's watermarks as of the controller's last proposal
-	// unreached holds the watermarks whose revision the copy has not reached. A matching checksum does not remove an
-	// entry, because older changes may still arrive. The map is nil until the cluster is synced.
-	unreached    record.Marks
-	lastCompared record.Marks               // the copy's marks at the last comparison
-	behind       map[record.Place]time.Time // since when the copy has been older than the watermark
+	// unreached holds the watermarks whose revision the object cache has not reached. An entry stays even if the
+	// cache's checksum matches it, because changes older than the watermark may still arrive and alter the cache. The
+	// map is nil until the cluster is synced.
+	unreached record.Marks
+	// the object cache's marks when they were last compared with the watermarks
+	lastComparedMarks record.Marks
+	behind            map[record.Place]time.Time // since when the object cache has been older than each watermark
 }
 
 // loadWatermarks determines the watermarks that the controller must reach.
@@ -64,7 +67,7 @@ func (c *Controller) loadWatermarks(view extent) {
 		unknown = true
 	}
 	for place, own := range view.marks {
-		if _, open := w.unreached[place]; !open && c.dependsOnPlace(place) && (unknown || own == record.Mark{}) {
+		if _, open := w.unreached[place]; !open && c.dependsOnObjectsIn(place) && (unknown || own == record.Mark{}) {
 			w.unreached[place] = unknownWatermark
 		}
 	}
@@ -87,27 +90,27 @@ func (c *Controller) wasShardWritten() bool {
 	return c.shard.Swept || c.db.ScanNamespaces(c.shard.Cluster, own, stop) != nil
 }
 
-// dependsOnPlace reports whether the objects of a place can affect a record of this shard.
-func (c *Controller) dependsOnPlace(place record.Place) bool {
+// dependsOnObjectsIn reports whether objects of the given kind and namespace can affect a record of this shard.
+func (c *Controller) dependsOnObjectsIn(place record.Place) bool {
 	kind, namespace := place.Split()
-	// Without a name, it would mean the whole kind.
+	// Any non-empty name will do. A Ref without a name would stand for all objects of the kind.
 	object := event.Ref{Kind: kind, Namespace: namespace, Name: namespace}
 	return kind != "Pod" && c.isRelevant(object)
 }
 
-// compare finds the places in which the controller's copy is behind the watermarks. It requests a new list of each
-// place that will not catch up by itself, and reports whether any place has caught up. The compiler must already have
-// received all events of view.
+// compare compares the object cache, as described by view, with the watermarks. It notes each record.Place for which
+// the cache is behind, and requests a new list for those that will not catch up by themselves. It reports whether any
+// of them has caught up since the last call. The compiler must already have received all events that view covers.
 func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 	w := &c.watermarks
 	if w.unreached == nil {
 		c.loadWatermarks(view)
 	}
-	w.lastCompared = view.marks
+	w.lastComparedMarks = view.marks
 	var kinds []string
 	for place, want := range w.unreached {
 		own, followed := view.marks[place]
-		reached := own.Reaches(want) || view.listTickets[place] >= c.ticket
+		reached := own.Reaches(want) || view.listStartTimes[place] >= c.ticket
 		if reached {
 			delete(w.unreached, place)
 		}
@@ -126,12 +129,13 @@ func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 		kind, _ := place.Split()
 		kinds = append(kinds, kind)
 	}
-	c.setWaiting(kinds, now)
+	c.setAwaitedKinds(kinds, now)
 	return caughtUp
 }
 
-// hasStrayed reports whether a part of the copy that matched its watermark only by checksum has changed since the last
-// comparison. The compiler looks objects up in the copy, so it may have seen the change.
+// hasStrayed reports whether cached objects that matched their watermark only by checksum, not by revision, have
+// changed since they were last compared with it. They may now be older than the watermark, and the compiler may have
+// used them, because it looks objects up directly in the cache.
 func (c *Controller) hasStrayed() bool {
 	w := &c.watermarks
 	if len(w.unreached) == len(w.behind) {
@@ -139,7 +143,7 @@ func (c *Controller) hasStrayed() bool {
 	}
 	now := c.lender.extent().marks
 	for place := range w.unreached {
-		if _, behind := w.behind[place]; !behind && now[place] != w.lastCompared[place] {
+		if _, behind := w.behind[place]; !behind && now[place] != w.lastComparedMarks[place] {
 			return true
 		}
 	}
@@ -156,7 +160,8 @@ func (c *Controller) isBehind(k store.Key) bool {
 	return false
 }
 
-// isBehindIn reports whether the controller is behind the watermark of any given kind in a namespace of its shard.
+// isBehindIn reports whether the object cache is behind the watermark of any of the given kinds, either cluster-wide or
+// in a namespace of the controller's shard.
 func (c *Controller) isBehindIn(kinds ...string) bool {
 	for place := range c.watermarks.behind {
 		kind, namespace := place.Split()
@@ -167,8 +172,9 @@ func (c *Controller) isBehindIn(kinds ...string) bool {
 	return false
 }
 
-// waitingNamespaces returns the namespaces in which an AccessPolicy, or a record protected by an AccessPolicy, waits
-// for a watermark. If the kind of a policy's target cannot be listed, only the policy's own record exists.
+// waitingNamespaces returns the namespaces in which an AccessPolicy's record, or a record protected by an AccessPolicy,
+// waits for a watermark. The policy's own record must count too: if the kind of the policy's target cannot be listed,
+// the target has no record.
 func (c *Controller) waitingNamespaces() (out map[string]bool) {
 	if len(c.watermarks.behind) == 0 {
 		return nil
@@ -190,8 +196,8 @@ func canHaveAccessPolicy(k store.Key) bool {
 	return k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 }
 
-// losesAccess reports whether an operation removes AccessPolicies from a record. The policies may have moved to another
-// record of the namespace, and must not leave the old record before they protect the new record.
+// losesAccess reports whether an operation removes or changes the AccessPolicies of a stored record. The policies may
+// have moved to another record of the namespace. They must not leave the old record before they protect the new one.
 func (c *Controller) losesAccess(op store.Op) bool {
 	if !canHaveAccessPolicy(op.Key) {
 		return false
@@ -204,11 +210,11 @@ func (c *Controller) losesAccess(op store.Op) bool {
 	return access != "" && (op.Content == nil || record.AccessIn(op.Content.Payload) != access)
 }
 
-// changedMarks returns the watermarks that the next proposal must update. They come from the current state of the copy,
-// which may be ahead of the compiler.
+// changedMarks returns the watermarks that the next proposal must update. They come from the current state of the
+// object cache, which may include events that the compiler has not received yet.
 func (c *Controller) changedMarks() (out record.Marks) {
 	w := &c.watermarks
-	if w.lastCompared == nil || c.level < format.Watermarks {
+	if w.lastComparedMarks == nil || c.level < format.Watermarks {
 		return nil
 	}
 	add := func(place record.Place, m record.Mark) {
@@ -221,7 +227,7 @@ func (c *Controller) changedMarks() (out record.Marks) {
 	}
 	now := c.lender.extent().marks
 	for place, m := range now {
-		if want, open := w.unreached[place]; c.dependsOnPlace(place) && (!open || m.Reaches(want)) {
+		if want, open := w.unreached[place]; c.dependsOnObjectsIn(place) && (!open || m.Reaches(want)) {
 			add(place, m)
 		}
 	}
@@ -233,7 +239,7 @@ func (c *Controller) changedMarks() (out record.Marks) {
 	return out
 }
 
-// proposed updates the stored watermarks with the changes that a proposal carries.
+// proposed applies the watermark changes that a proposal carries to w.stored.
 func (w *watermarks) proposed(changed record.Marks) {
 	if len(changed) > 0 {
 		next := record.Marks{}

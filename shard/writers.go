@@ -14,16 +14,16 @@ type Writer struct {
 	// Epoch is the epoch of the cluster's first shard, if that shard's owner is the writer. The owner remains the
 	// writer when the leader changes.
 	Epoch uint64
-	// Leads means that the leader has assigned itself, for as long as it leads. Epoch then counts the leader's
-	// self-assignments.
+	// Leads means that the Raft leader has made itself the writer, for as long as it stays leader. Epoch is then the
+	// number of times that the leader has assigned itself.
 	Leads bool `json:",omitempty"`
 }
 
 // writers holds the writers that a Leader has assigned.
 type writers struct {
-	named    map[string]Writer // by cluster; the map is replaced, never modified
-	ownEpoch uint64            // the epoch of this session's last self-assignment
-	changed  chan struct{}     // closed on a change; nil if nobody is waiting
+	named               map[string]Writer // by cluster; the map is replaced, never modified
+	selfAssignmentEpoch uint64            // the epoch of this session's last self-assignment
+	changed             chan struct{}     // closed on a change; nil if nobody is waiting
 }
 
 // Writers returns the writers by cluster, and a channel that is closed when they change. The map must not be modified.
@@ -36,9 +36,9 @@ func (l *Leader) Writers() (map[string]Writer, <-chan struct{}) {
 	return l.writers.named, l.writers.changed
 }
 
-// nameWriters assigns a writer to each cluster. The owner of the first shard becomes the writer if the cluster has
-// assigned readers, or if another replica reads the cluster better than the leader does (unread). For all other
-// clusters, and below format.Writers, the leader assigns itself.
+// nameWriters assigns a writer to each cluster. The owner of the cluster's first shard becomes the writer if only
+// designated replicas read the cluster, or if the cluster is in unread: another replica has a more recent view of it
+// than the leader. For all other clusters, and at format levels below format.Writers, the leader assigns itself.
 func (l *Leader) nameWriters(unread map[string]bool) {
 	owners, crewed := map[string]Writer{}, map[string]bool{}
 	if l.Watched != nil {
@@ -65,8 +65,8 @@ func (l *Leader) nameWriters(unread map[string]bool) {
 		case before.Leads:
 			next[cluster] = before
 		default:
-			l.writers.ownEpoch++
-			next[cluster] = Writer{Session: l.Session, Epoch: l.writers.ownEpoch, Leads: true}
+			l.writers.selfAssignmentEpoch++
+			next[cluster] = Writer{Session: l.Session, Epoch: l.writers.selfAssignmentEpoch, Leads: true}
 		}
 	}
 	if maps.Equal(next, l.writers.named) {

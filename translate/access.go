@@ -23,7 +23,7 @@ const kindAccess = policyv1.KindAccess
 // reasonInvalidPolicy is the condition reason for an object that responds with 500 because of its AccessPolicy.
 const reasonInvalidPolicy = "InvalidPolicy"
 
-// compileAccess compiles an AccessPolicy, and caches the result for the current unit.
+// compileAccess compiles an AccessPolicy. It caches the result for as long as the view compiles its record.
 func (v *view) compileAccess(p *attach.Policy) guarded {
 	if g, known := v.guards[p]; known {
 		return g
@@ -43,8 +43,9 @@ func (v *view) compileAccess(p *attach.Policy) guarded {
 	return out
 }
 
-// accessEntry returns the entry for an AccessPolicy in its target's record, without the filter configurations (Stages).
-func accessEntry(g *feature.Guard, section string) record.Attached {
+// accessPolicyEntry returns the entry that represents a compiled AccessPolicy in the record of the policy's target. It
+// leaves out the Envoy filter configurations (record.Guard.Stages).
+func accessPolicyEntry(g *feature.Guard, section string) record.Attached {
 	out := record.Attached{Policy: g.Policy, Section: section, Settings: g.Settings, Guard: &record.Guard{}}
 	out.Guard.Reports = g.ReportOnly
 	if g.ReportOnly && len(g.Problems) > 0 {
@@ -68,9 +69,10 @@ func accessEntry(g *feature.Guard, section string) record.Attached {
 	return out
 }
 
-// accessVersion returns an identifier for the spec of an AccessPolicy. It does not depend on the objects that the
-// policy refers to, so it is known even while those objects are still being read.
-func accessVersion(p *attach.Policy) string {
+// accessPolicySpecID returns the name of an AccessPolicy together with a hash of its spec, without the targetRefs. The
+// result does not depend on the objects that the policy refers to, so it is known even while those objects are still
+// being read.
+func accessPolicySpecID(p *attach.Policy) string {
 	spec := *specOf[policyv1.AccessPolicySpec](p)
 	spec.TargetRefs = nil
 	return p.Object.Name + "@" + record.Hash(mustJSON(spec))
@@ -89,7 +91,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 		refusal.Code = record.CodeUnresolvedRefs
 		out.Problems = append(out.Problems, refusal)
 	}
-	describeGlobal(v, p, out)
+	addCompiledGlobalPolicy(v, p, out)
 }
 
 func blocksAcceptance(p record.Problem) bool {
@@ -117,8 +119,8 @@ func credentialsOf(k record.Key) (policy string, ok bool) {
 	return policy, ok
 }
 
-// plainCredentials returns the unencrypted Envoy secret for one part of an AccessPolicy's credentials, or the reason
-// why there is no secret.
+// plainCredentials returns the unencrypted Envoy secret for the AccessPolicy credential that has the record key k. If
+// there is no such secret, it returns the reason.
 func plainCredentials(v *view, k record.Key, policy string) (plain []byte, reason string) {
 	if p := fact[attach.Policy](v, kindAccess, k.Namespace, policy); p != nil {
 		if data, ok := v.compileAccess(p).Secrets[k]; ok {

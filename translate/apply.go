@@ -8,7 +8,7 @@ import (
 
 // Apply applies a batch of object changes, and returns the resulting changes of records.
 //
-// It calls Config.MayGoOn between units of work.
+// It calls Config.MayGoOn between steps, and returns early if that function returns false.
 func (c *Compiler) Apply(events []event.Event) Output {
 	dirty := map[record.Key]struct{}{}
 	c.revisiting = c.setUnknown(events)
@@ -23,7 +23,7 @@ func (c *Compiler) Apply(events []event.Event) Output {
 		}
 		c.applyEvent(e, dirty)
 	}
-	c.markReaders(c.applyQuotas(), dirty)
+	c.markDependentsDirty(c.applyQuotas(), dirty)
 	out := c.compileAll(dirty)
 	out.UnknownChanged, c.revisiting, c.mustSweep = c.revisiting || c.mustSweep, false, false
 	return out
@@ -33,13 +33,13 @@ func (c *Compiler) Apply(events []event.Event) Output {
 type eventClass int
 
 const (
-	// eventNotBorrowed is an event for an object that the compiler looks up on demand, and that no unit currently
-	// reads.
-	eventNotBorrowed eventClass = iota
+	// eventUnusedObject is an event that is ignored, because the compiler looks its object up on demand and no record
+	// currently depends on the object.
+	eventUnusedObject eventClass = iota
 	// eventUndecodable is an event whose compact form cannot be unpacked. The object then counts as unknown.
 	eventUndecodable
-	// eventUnknown is an event for an object that may or may not exist. setUnknown has already recorded these events
-	// for the whole batch.
+	// eventUnknown is an event for an object that may or may not exist. setUnknown records these events for the whole
+	// batch, before any event is classified.
 	eventUnknown
 	// eventUnreadable is an event that carries a placeholder for an unreadable object. The last readable version stays
 	// in use.
@@ -53,8 +53,8 @@ const (
 // classify returns the class of an event, and the event itself, unpacked if the class requires it. It does not modify
 // the compiler. Events are unpacked one at a time to limit peak memory use.
 func (c *Compiler) classify(e event.Event) (eventClass, event.Event) {
-	if c.mustBorrow(input{e.Kind, e.Namespace, e.Name}) {
-		return eventNotBorrowed, e
+	if c.needsLookup(input{e.Kind, e.Namespace, e.Name}) {
+		return eventUnusedObject, e
 	}
 	err := e.Unpack()
 	if err != nil {
@@ -82,7 +82,7 @@ func (c *Compiler) classify(e event.Event) (eventClass, event.Event) {
 // applyEvent updates the compiler's knowledge of one object, and marks the units that must be compiled again.
 func (c *Compiler) applyEvent(e event.Event, dirty map[record.Key]struct{}) {
 	class, e := c.classify(e)
-	if class == eventNotBorrowed {
+	if class == eventUnusedObject {
 		return
 	}
 	for _, k := range c.recordReply(e) { // An event of any class may answer a request for an object.
@@ -91,7 +91,7 @@ func (c *Compiler) applyEvent(e event.Event, dirty map[record.Key]struct{}) {
 	switch class {
 	case eventUndecodable:
 		c.unknown[input{e.Kind, e.Namespace, e.Name}] = true
-	case eventUnknown: // Keep the object's fact, if there is one.
+	case eventUnknown: // Keep what the compiler last knew about the object.
 	case eventUnreadable:
 		c.setUnreadable(e, dirty)
 	case eventUnusedSlice:
@@ -102,19 +102,19 @@ func (c *Compiler) applyEvent(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// applyChange stores or deletes the fact of an object. It marks as dirty the units that read the fact, and the object's
-// own unit if that unit is new.
+// applyChange stores or deletes an object's fact, which is the compiler's digest of the object. It marks as dirty the
+// records that depend on the fact, and the object's own record if that has not been compiled yet.
 func (c *Compiler) applyChange(e event.Event, dirty map[record.Key]struct{}) {
 	c.clearUnreadable(input{e.Kind, e.Namespace, e.Name}, dirty)
 	changed := c.setFacts(e)
-	c.markReaders(changed, dirty)
+	c.markDependentsDirty(changed, dirty)
 	if k, ok := c.unitOf(e); ok && c.results[k] == nil {
 		dirty[k] = struct{}{}
 	}
 }
 
-// markReaders marks as dirty the units that read any of the inputs.
-func (c *Compiler) markReaders(inputs []input, dirty map[record.Key]struct{}) {
+// markDependentsDirty marks as dirty the records whose last compilation read any of the inputs.
+func (c *Compiler) markDependentsDirty(inputs []input, dirty map[record.Key]struct{}) {
 	for _, in := range inputs {
 		for k := range c.readers[in].All() {
 			dirty[k] = struct{}{}

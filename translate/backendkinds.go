@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// backendKind holds the functions that handle one kind of backend. Package backendref lists the kinds.
-type backendKind struct {
+// backendKindFuncs holds the functions that handle one kind of backend. Package backendref lists the kinds.
+type backendKindFuncs struct {
 	// check validates a permitted reference, and returns its problem or nil. port is nil if the reference has no port.
 	check func(v *view, to referent, port *gatewayv1.PortNumber, consumer string) *record.Problem
 	// cluster compiles the Envoy cluster, and marks the record Missing if the backend cannot be used. It may add
@@ -19,23 +19,24 @@ type backendKind struct {
 	cluster func(v *view, k record.Key, policies []record.Attached) compiled
 	// endpoints compiles the load assignment.
 	endpoints func(v *view, k record.Key) compiled
-	// keptEndpoints replaces endpoints while KeepBackends is on. stored holds the committed endpoints. If ok is false,
-	// the caller falls back to endpoints.
+	// keptEndpoints is called instead of the endpoints function while Compiler.KeepBackends is on. stored holds the
+	// committed endpoints record. If ok is false, the caller uses the endpoints function after all.
 	keptEndpoints func(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool)
 	// status compiles the policy record that carries the object's status. It is nil if the kind has no status.
 	status func(v *view, namespace, name string) record.Policy
 }
 
-var backendKinds = map[string]backendKind{
+var backendKinds = map[string]backendKindFuncs{
 	backendref.Service.Name: {checkService, compileService, compileServiceEndpoints, keptServiceEndpoints, nil},
 	backendref.XBackend.Name: {checkXBackend, compileXBackend, compileXEndpoints, keptXEndpoints,
 		compileXBackendPolicy},
 	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
 }
 
-// codeOfBackend returns the functions that handle a backend's kind. A kind that only a later release knows is compiled
-// as a Service. That Service cannot exist, because its name includes the kind (see serviceOfKey).
-func codeOfBackend(k record.Key) backendKind {
+// codeOfBackend returns the functions that handle a backend's kind. For a kind that only a later release knows, it
+// returns the functions for Services. They then find no Service, because the name that they look up includes the
+// unknown kind (see serviceOfKey).
+func codeOfBackend(k record.Key) backendKindFuncs {
 	if code, ok := backendKinds[backendObject(k).kind]; ok {
 		return code
 	}

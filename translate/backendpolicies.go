@@ -13,16 +13,17 @@ import (
 )
 
 // The backend fields of a TrafficPolicy are settings of an Envoy cluster. A rule whose policies set backend fields
-// therefore needs its own variant of the backend. The shard that compiles the variant knows only its name, so the name
-// lists the policies before the consumer, as in "web/80/shop:of-route/shop:of-rule:rule/auto". Editing the policies
-// does not change the name.
+// therefore needs its own variant of the backend. The shard that compiles the variant knows only the variant's name. So
+// the name lists the policies between the port and the last segment, as in
+// "web/80/shop:of-route/shop:of-rule:rule/auto". Editing the policies does not change the name.
 
 // backendSettings compiles the backend fields of a TrafficPolicy.
 func backendSettings(p *attach.Policy) ([]record.Setting, []record.Problem) {
 	return feature.CompileBackend(backendSpec(p))
 }
 
-// variant returns the key of the backend variant that has the settings of the rule's policies.
+// variant returns the key of the backend variant that has the settings of the rule's TrafficPolicies. If the policies
+// have no settings for the backend, it returns the key unchanged.
 func (r *ruleCompiler) variant(backend record.Key) record.Key {
 	plain := nameOfBackend(backend)
 	name := plain
@@ -38,7 +39,9 @@ func (r *ruleCompiler) variant(backend record.Key) record.Key {
 		return backend
 	}
 	if kindOfBackend(backend).Endpoints == backendref.FromSelector {
-		r.use(backend) // The pods are looked up only while something refers to one of record.Pods.Backends.
+		// Keep referring to the plain backend: its pods are looked up only while it has a referrer (see
+		// record.Pods.Backends).
+		r.use(backend)
 	}
 	backend.Name = name.String()
 	return backend
@@ -102,17 +105,17 @@ func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 	return out
 }
 
-// gatewayDefaults returns the backend settings that a policy gives to all backends of a Gateway. It returns nil unless
-// t is a whole Gateway.
-func gatewayDefaults(p *attach.Policy, t attach.Target) (out []record.Setting) {
+// gatewayBackendDefaults returns the backend settings that a policy gives to all backends of a Gateway. It returns nil
+// unless the target is a Gateway without a sectionName.
+func gatewayBackendDefaults(p *attach.Policy, t attach.Target) (out []record.Setting) {
 	if isGateway(t) && t.Section == "" {
 		out, _ = backendSettings(p)
 	}
 	return out
 }
 
-// misplacedFields returns a problem for each target on which some fields of a policy have no effect.
-func misplacedFields(p *attach.Policy, effects []feature.Effect) (out []record.Problem) {
+// ineffectiveFieldProblems returns a problem for each target on which some fields of a policy have no effect.
+func ineffectiveFieldProblems(p *attach.Policy, effects []feature.Effect) (out []record.Problem) {
 	var requestFields, backendFields []string
 	for _, e := range effects {
 		requestFields = append(requestFields, e.Field)

@@ -10,16 +10,16 @@ import (
 )
 
 // Every tenant has a Service and a ListenerSet. Routes in other namespaces may refer to these objects, but few do. So a
-// compiler does not hold the Services and ListenerSets of all shards. It "borrows" an object: it looks the object up
-// when a unit reads it (Config.Lookup), and follows the object's events until no unit reads it any more. With
-// Config.Slices, the compiler borrows all Services and EndpointSlices in this way.
+// compiler does not hold the Services and ListenerSets of other shards. Instead it "borrows" such an object: it calls
+// Config.Lookup when a record first needs the object, and applies the object's events until no record depends on it any
+// more. If Config.Slices is set, the compiler also borrows the Services and EndpointSlices of its own shard.
 
 // Borrowed reports whether a compiler with Config.Lookup looks up objects of this kind on demand when they belong to
 // other shards.
 func Borrowed(kind string) bool { return kind == "Service" || kind == "ListenerSet" }
 
-// mustBorrow reports whether the compiler must look an object up before it can use the object or its events.
-func (c *Compiler) mustBorrow(object input) bool {
+// needsLookup reports whether the compiler must look an object up before it can use the object or its events.
+func (c *Compiler) needsLookup(object input) bool {
 	return c.cfg.Lookup != nil && Borrowed(object.kind) && !c.borrowed[object] &&
 		(c.cfg.Slices != nil && object.kind == "Service" || !c.cfg.Owns(object.namespace))
 }
@@ -34,9 +34,10 @@ func (c *Compiler) isUnusedSlice(o event.Object) bool {
 	return ok && c.cfg.Slices != nil && !c.borrowed[input{inputSlices, s.Namespace, serviceOfSlice(s)}]
 }
 
-// borrowSlices looks up the EndpointSlices of a Service, unless the compiler already has that set. A slice may be newer
-// than the last event. If the slice has moved here from another set, it also stays in the old set until its event
-// notifies that set's readers.
+// borrowSlices looks up the EndpointSlices of the Service that set names, unless the compiler already has them. The
+// lookup may return a slice that is newer than the compiler's last event for it. If that slice has just moved from
+// another Service, it is listed under both Services until its event arrives and marks the old Service's dependents as
+// dirty.
 func (c *Compiler) borrowSlices(set input) {
 	if c.cfg.Slices == nil || c.borrowed[set] || !c.cfg.Owns(set.namespace) {
 		return
@@ -64,16 +65,17 @@ func (c *Compiler) releaseSlices(set input) {
 	delete(c.sets, set)
 }
 
-// find returns the fact of an object, and looks the object up first if necessary.
+// find returns the compiler's digest (fact) of an object. It first looks the object up if the object is loaded on
+// demand.
 func (c *Compiler) find(object input) (any, bool) {
-	if c.mustBorrow(object) {
-		c.borrow(object)
+	if c.needsLookup(object) {
+		c.lookUpObject(object)
 	}
 	f, ok := c.facts[object]
 	return f, ok
 }
 
-func (c *Compiler) borrow(object input) {
+func (c *Compiler) lookUpObject(object input) {
 	c.borrowed[object] = true
 	packed := c.cfg.Lookup(event.Ref{Kind: object.kind, Namespace: object.namespace, Name: object.name})
 	if packed == nil {
@@ -91,8 +93,9 @@ func (c *Compiler) borrow(object input) {
 	c.facts[object] = factOf(object.kind, o)
 }
 
-// giveBack forgets a borrowed object after its input has lost its last reader. Units read each borrowed object through
-// only one input: the whole object for a Service, and the ports for a ListenerSet.
+// giveBack forgets an object that was looked up on demand, once no record depends on the given input any more. Checking
+// that one input is enough, because records depend on such an object through only one: the whole object for a Service,
+// and the ports for a ListenerSet.
 func (c *Compiler) giveBack(in input) {
 	in.kind = strings.TrimSuffix(in.kind, inputPorts)
 	if c.borrowed[in] {

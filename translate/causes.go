@@ -13,11 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The compiler sets the codes and causes of problems at every format level. If the group is below format.Causes,
+// The compiler always sets the codes and causes of problems. If the group's format level is below format.Causes,
 // atLevel removes them from the records again.
 
-// blame returns p with its cause set to an object that the unit has read. The problem's code says whether the object is
-// missing or invalid.
+// blame returns the problem with its cause set to the given object, which the current compilation must already have
+// read. It sets the problem's code to say whether that object is missing or invalid.
 func (v *view) blame(p record.Problem, cause record.Cause) record.Problem {
 	if v.read(input{cause.Kind, cause.Namespace, cause.Name}) == nil {
 		cause.Part = ""
@@ -26,9 +26,9 @@ func (v *view) blame(p record.Problem, cause record.Cause) record.Problem {
 	return p.CausedBy(record.CodeReferentInvalid, cause)
 }
 
-// useParts maps each use of a backend to a value for record.Cause.Part. Findings with the same cause are grouped, so a
-// problem that affects only one use of an object names that use in its cause. These values are stored: never change
-// them.
+// useParts maps each way of using a backend, such as for HTTP or as a mirror, to a value for record.Cause.Part.
+// Findings with the same cause are grouped. Naming the use in the cause keeps apart problems that affect different uses
+// of one object. These values are stored: never change them.
 var useParts = map[backendref.Use]string{backendref.UseHTTP: "HTTP", backendref.UseGRPC: "gRPC",
 	backendref.UseTCP: "TCP", backendref.UseUDP: "UDP", backendref.UseMirror: "RequestMirror",
 	backendref.UseExternalAuth: "ExternalAuth", backendref.UseForwardAuth: "forward"}
@@ -45,7 +45,7 @@ func authoritiesCause(kind, namespace, name string) record.Cause {
 	return cause
 }
 
-// causedError is an error that is caused by another object.
+// causedError is an error with the problem code and the Kubernetes object that caused it.
 type causedError struct {
 	error
 	code  string
@@ -63,8 +63,8 @@ func withCauseOf(p record.Problem, err error) record.Problem {
 	return p
 }
 
-// withoutCauses returns a record's value without the problem fields that format.Causes introduced. It modifies the
-// value's slices and pointers in place, which is safe because they belong to the unit.
+// withoutCauses returns a record's value without the problem fields that format.Causes introduced. It modifies what the
+// value's slices, maps and pointers refer to. That is safe because the value was just compiled and is not shared.
 func withoutCauses(value any) any {
 	if value == nil {
 		return nil

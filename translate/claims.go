@@ -16,9 +16,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// An object that restricts access reserves its matches even if it is invalid, so that its requests never reach a less
-// restrictive route. This file decides from the spec alone whether an object restricts access, and builds the
-// reservations ("claims") for the parts that cannot be compiled. assemble/claims.go serves the reservations.
+// An object that restricts access keeps matching its requests even if it is invalid, so that they never reach a less
+// restrictive route. This file decides from the spec alone whether an object restricts access. For the parts that
+// cannot be compiled, it builds placeholders that reserve the matches or hostnames and deny the requests.
+// assemble/claims.go serves the placeholders.
 
 // restrictsAccess reports whether the rule is meant to keep some of its requests from reaching the backends.
 func (r *ruleCompiler) restrictsAccess() bool {
@@ -26,7 +27,7 @@ func (r *ruleCompiler) restrictsAccess() bool {
 	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil }) ||
 		slices.ContainsFunc(r.rule.BackendRefs, func(b gatewayv1.HTTPBackendRef) bool { return weight(b.Weight) > 0 })
 	return !leads || r.policies.missingSections[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
-		slices.ContainsFunc(r.policies.access[r.index], func(a appliedPolicy) bool { return r.view.mayDeny(a.Policy) })
+		slices.ContainsFunc(r.policies.accessByRule[r.index], func(a appliedPolicy) bool { return r.view.mayDeny(a.Policy) })
 }
 
 // filtersOf returns the filters of a rule and of its backends.
@@ -69,7 +70,7 @@ func claimsOf(r record.Route) (out []record.Rule) {
 		return nil
 	}
 	for _, rule := range r.Rules {
-		out = append(out, record.Rule{Name: rule.Name, Matches: restrict.CloseAll(rule.Matches)})
+		out = append(out, record.Rule{Name: rule.Name, Matches: restrict.FailClosedAll(rule.Matches)})
 	}
 	return out
 }
@@ -84,17 +85,19 @@ func hostnamesOnly(listeners []record.Listener, why record.Problem) (out []recor
 	return out
 }
 
-// missingSection is the problem of a section that fails closed because an AccessPolicy targets a section that does not
-// exist.
-type missingSection struct {
+// missingSectionProblem is the problem of a rule or listener that denies all requests because an AccessPolicy has a
+// sectionName that matches nothing in the same object.
+type missingSectionProblem struct {
 	record.Problem
-	hashInput string // represents the problem in the Access hash, so that the message is free to change
+	hashInput string // is hashed into view.access instead of the message, so that rewording the message changes no hash
 }
 
-// findMissingSection returns why a section of a route or a ListenerSet must fail closed, or nil. A section fails closed
-// if it has no policy of its own while an AccessPolicy targets a section that does not exist. The section may be the
-// policy's intended target under a new name.
-func (v *view) findMissingSection(all attach.Candidates, target attach.Target, sections []string) *missingSection {
+// findMissingSection returns why the rule or listener that target names must fail closed, or nil. sections lists the
+// names of all rules or listeners of the same route or ListenerSet.
+//
+// A rule or listener without its own AccessPolicy fails closed while some AccessPolicy has a sectionName that is not in
+// that list. It may be what that policy was meant to protect, under a new name.
+func (v *view) findMissingSection(all attach.Candidates, target attach.Target, sections []string) *missingSectionProblem {
 	if !v.checksMissingSections(target) || target.Section != "" && v.enforcedPolicies(all).Winner(target) != nil {
 		return nil
 	}
@@ -104,7 +107,7 @@ func (v *view) findMissingSection(all attach.Candidates, target attach.Target, s
 				v.mayDeny(p) {
 				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("all requests are denied, because AccessPolicy %s "+
 					"is for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
-				return &missingSection{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
+				return &missingSectionProblem{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
 					fmt.Sprintf(frozen.MissingSection, p.Object.Name, t.Kind, t.Name, t.Section)}
 			}
 		}
@@ -118,7 +121,8 @@ func (v *view) checksMissingSections(t attach.Target) bool {
 	return t.Kind != "Gateway" && v.c.cfg.Allows(format.Claims)
 }
 
-// closeStrays makes a listener fail closed if findMissingSection returns a problem for it.
+// closeStrays makes each listener fail closed for which findMissingSection returns a problem, and returns the
+// listeners.
 func closeStrays(v *view, owner record.Object, object any, listeners []record.Listener) []record.Listener {
 	all, target := v.policiesTargeting(kindAccess, owner), targetOfObject(owner)
 	for i := 0; len(all) > 0 && i < len(listeners); i++ {
@@ -137,7 +141,8 @@ func closeStrays(v *view, owner record.Object, object any, listeners []record.Li
 	return listeners
 }
 
-// assemblyLevel returns the value of record.Gateway.Level.
+// assemblyLevel returns the value of record.Gateway.Level: the highest allowed format level that changes how package
+// assemble treats a Gateway, or 0 if none is allowed.
 func (c Config) assemblyLevel() int {
 	for _, level := range []int{format.ClientAddresses, format.GlobalPolicies, format.HeadersOfPolicies, format.Claims} {
 		if c.Allows(level) {

@@ -13,12 +13,13 @@ import (
 // listeners respond with 500, and L4 connections are refused. That form needs no newer format level, so every release
 // can serve it.
 //
-// Whenever an earlier record is used in place of a new record, record.AccessOf tells whether both have the same
-// protection.
+// Before an earlier version of a record is served instead of the newest one, their record.AccessOf hashes are compared
+// to tell whether the same AccessPolicies protect both.
 
 const msgNeedsPolicyLevel = "needs format level 4: run `fleetgate upgrade finish`"
 
-// setAccessHash sets view.access to a hash that identifies the AccessPolicies of the unit's object.
+// setAccessHash sets view.access to a hash of the given strings, which identify the AccessPolicies of the object being
+// compiled. It does nothing if there are no strings.
 func (v *view) setAccessHash(versions []string) {
 	if len(versions) > 0 {
 		v.access = record.Hash([]byte(record.Join(versions...)))
@@ -30,7 +31,7 @@ func canHaveAccessPolicy(k record.Key) bool {
 	return k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 }
 
-// atLevel returns the output of a unit in a form that the group's format level allows.
+// atLevel returns a compiled record in a form that the group's format level allows.
 func (v *view) atLevel(content compiled) compiled {
 	if !v.c.cfg.Allows(format.Causes) {
 		content.value = withoutCauses(content.value)
@@ -41,8 +42,9 @@ func (v *view) atLevel(content compiled) compiled {
 	return closed(content.value, false, "its AccessPolicy "+msgNeedsPolicyLevel)
 }
 
-// closed returns the fail-closed form of a route, Gateway or ListenerSet, which has no policies. If all is true, the
-// whole object denies requests. Otherwise only the parts that have an AccessPolicy deny them.
+// closed returns the fail-closed form of a route, Gateway or ListenerSet record. The returned record lists no policies.
+// If all is true, the whole object denies requests. Otherwise only the rules or listeners that had an AccessPolicy deny
+// them.
 func closed(value any, all bool, why string) compiled {
 	switch r := value.(type) {
 	case record.Route:
@@ -50,20 +52,21 @@ func closed(value any, all bool, why string) compiled {
 		return compiled{value: r, refs: refsOfRoute(r)}
 	case record.Gateway:
 		if all || record.GuardOf(r.Policies, "") != nil {
-			r.AllowedListeners = nil // The records of ListenerSets do not include the Gateway's policy.
+			// Refuse ListenerSets: their records do not include the Gateway's policy, so they would be unprotected.
+			r.AllowedListeners = nil
 		}
-		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforced(r.Problems, why)
+		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforcedProblem(r.Problems, why)
 		r.Policies, r.Access = nil, ""
 		return compiled{value: r, refs: refsOfGateway(r)}
 	case record.ListenerSet:
-		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforced(r.Problems, why)
+		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforcedProblem(r.Problems, why)
 		r.Policies, r.Access = nil, ""
 		return compiled{value: r, refs: refsOfSet(r)}
 	}
 	return compiled{value: value}
 }
 
-func withNotEnforced(problems []record.Problem, why string) []record.Problem {
+func withNotEnforcedProblem(problems []record.Problem, why string) []record.Problem {
 	others := slices.DeleteFunc(slices.Clone(problems), func(p record.Problem) bool {
 		return p.Reason == record.ReasonNotEnforced
 	})
@@ -78,7 +81,7 @@ func failClosedRoute(r record.Route, all bool, why string) record.Route {
 			r.Rules[i] = failClosedRule(rule)
 		}
 	}
-	r.Policies, r.Access, r.Problems = nil, "", withNotEnforced(r.Problems, why)
+	r.Policies, r.Access, r.Problems = nil, "", withNotEnforcedProblem(r.Problems, why)
 	return r
 }
 
@@ -101,7 +104,7 @@ func failClosedListeners(listeners []record.Listener, policies []record.Attached
 		switch {
 		case !all && record.GuardOf(policies, l.Name) == nil, l.Protocol == string(EastWest):
 		case schemes[gatewayv1.ProtocolType(l.Protocol)] != "":
-			l.Filters = &record.Filters{Problems: withNotEnforced(nil, why)}
+			l.Filters = &record.Filters{Problems: withNotEnforcedProblem(nil, why)}
 		default:
 			l.Kinds = nil // Without routes, the listener keeps its hostname and closes all connections.
 			l.Problems = append(slices.Clip(l.Problems), unresolved(string(gatewayv1.ListenerReasonInvalidRouteKinds),
@@ -124,14 +127,15 @@ func closePut(put Put, why string) Put {
 	return put
 }
 
-// sameAccess reports whether an earlier record has the same protection as the unit's object has now.
+// sameAccess reports whether an earlier record may stand in for the object being compiled, as far as access is
+// concerned: the object now has no AccessPolicies, or the same ones as the record, or the record may stay fail-closed.
 func (v *view) sameAccess(earlier Put) bool {
 	access := record.AccessIn(earlier.Payload)
 	return v.access == "" || access == v.access || access == record.ReasonNotEnforced && v.mayStayFailClosed(earlier)
 }
 
-// mayStayFailClosed reports whether an earlier fail-closed record may stay in use. It may if the format level cannot
-// enforce its policies, and it already denies requests wherever the policies apply.
+// mayStayFailClosed reports whether an earlier fail-closed record may stay in use. It may if the format level is too
+// low to enforce AccessPolicies and the newly compiled record is identical, so that both deny the same requests.
 func (v *view) mayStayFailClosed(earlier Put) bool {
 	return !v.c.cfg.Allows(format.Policies) && record.Equal(earlier.Payload, v.compiled.Payload)
 }
@@ -148,8 +152,9 @@ const (
 	policiesUnreadable
 )
 
-// policyVisibilityIn derives the visibility of a namespace's AccessPolicies from the unknown objects. An unknown
-// AccessPolicy with a name but no namespace stands for the policies of all namespaces.
+// policyVisibilityIn derives the visibility of a namespace's AccessPolicies from Compiler.unknown, the set of objects
+// that may or may not exist. An AccessPolicy in that set with a name but no namespace stands for the policies of all
+// namespaces.
 func (c *Compiler) policyVisibilityIn(namespace string) (out policyVisibility) {
 	for in := range c.unknown {
 		_, known := c.facts[in]
@@ -163,9 +168,10 @@ func (c *Compiler) policyVisibilityIn(namespace string) (out policyVisibility) {
 	return out
 }
 
-// inDoubt returns the record to use instead of the compiled record while AccessPolicies may be unknown, or nil to use
-// the compiled record. An object that was protected keeps its previous record, and fails closed if the object changes.
-// A new object fails closed if policies are unreadable.
+// inDoubt returns the record to use instead of the newly compiled record while some AccessPolicies may be missing from
+// the compiler's view. It returns nil if the compiled record can be used. An object that used to be protected keeps its
+// previous record while the object is unchanged, and fails closed once it changes. A new object fails closed if
+// policies are unreadable.
 func (v *view) inDoubt(k record.Key, old *result) *Put {
 	if !canHaveAccessPolicy(k) || v.compiled.Payload == nil {
 		return nil
@@ -190,8 +196,8 @@ func (v *view) inDoubt(k record.Key, old *result) *Put {
 		"the missing CRD or permission"))
 }
 
-// compiledFromKnownPolicies reports whether the last record was compiled from policies that this compiler holds. A
-// difference in protection then means that the policies were changed, not lost.
+// compiledFromKnownPolicies reports whether this compiler itself produced the last good record, from policies that it
+// holds. If the new record has different AccessPolicies, they were then edited rather than lost.
 func (v *view) compiledFromKnownPolicies(old *result) bool {
 	return old.good.Payload != nil && !old.kept
 }

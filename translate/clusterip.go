@@ -11,11 +11,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// sendToField is the TrafficPolicy field that makes proxies connect to the cluster IP of a Service. It changes only the
-// endpoints, so it is also safe for authorization servers and mirrors. The record still lists the pods, because
-// ServiceImports need them.
-var sendToField = serviceField{
-	name: record.FieldSendTo, level: format.ClusterIPs,
+// sendToField describes the TrafficPolicy field sendTo, which can make proxies connect to a Service's cluster IP
+// instead of its pods. The field changes only the endpoints record, so it is also safe for authorization servers and
+// mirrors. That record still lists the pods, because ServiceImports need them.
+var sendToField = serviceOnlyField{
+	name: record.FieldSendTo, minFormatLevel: format.ClusterIPs,
 	isSet: func(s *policyv1.BackendSettings) bool { return s.SendTo != "" },
 	checkPort: func(v *view, p *attach.Policy, service string, _ servicePort) string {
 		return checkSendTo(backendSpec(p).SendTo, fact[serviceFact](v, "Service", p.Object.Namespace, service), service)
@@ -46,9 +46,9 @@ func sendToPolicy(v *view, k record.Key, port servicePort) *attach.Policy {
 	return p
 }
 
-// withClusterIP adds the cluster IP to the endpoints of a port if a policy asks for it. It omits the cluster IP if some
-// endpoints were refused, because the cluster IP would also lead to the refused endpoints. A Service that is read from
-// a file usually has no cluster IP.
+// withClusterIP adds the Service's cluster IP to the endpoints record of a port if a policy's sendTo asks for it. It
+// omits the cluster IP if some pod addresses were refused, because the cluster IP would also lead to those pods. It
+// also omits it if the Service has none, as is usual for a Service that is read from a file.
 func withClusterIP(v *view, k record.Key, service *serviceFact, port servicePort,
 	pods record.Endpoints) record.Endpoints {
 	p := sendToPolicy(v, k, port)

@@ -7,8 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// DependsOn reports whether a change to the objects in a place could change, create or delete a record. For an
-// endpoints record it ignores policies, because KeepBackends makes them irrelevant.
+// DependsOn reports whether a change to the objects of the given kind and namespace could change, create or delete a
+// record. For an endpoints record it ignores policies, because they do not affect endpoints while KeepBackends is on.
 func (c *Compiler) DependsOn(k record.Key, place record.Place) bool {
 	kind, namespace := place.Split()
 	own, near := objectOf(k).kind, namespace == "" || namespace == k.Namespace

@@ -22,8 +22,9 @@ func dnsValue(o metav1.Object) string {
 	return "false"
 }
 
-// compileDNS sets whether a Gateway's hostnames are published in DNS. An invalid annotation value also turns publishing
-// on, so that a typo deletes no DNS record. The resulting problem prevents new DNS records from being added.
+// compileDNS sets whether a Gateway's hostnames are published in DNS. An invalid annotation value counts as on, so that
+// a typo does not delete the existing DNS records. It also adds a problem, which prevents new DNS records from being
+// created.
 func compileDNS(v *view, value string, out *record.Gateway) {
 	if value == "false" {
 		return

@@ -17,8 +17,8 @@ import (
 
 // An earlier version of a route is served while the route is rolled back, or while proxies reject its newest version.
 // The earlier version must not keep its old resolved references: a Service may have been deleted or recreated, or a
-// ReferenceGrant withdrawn. So each earlier version is compiled as a unit of its own. That unit has output only if the
-// stored content is outdated.
+// ReferenceGrant withdrawn. So each earlier version is compiled under a record key of its own. That compilation
+// produces output only if the result differs from the stored content.
 
 // inputEarlier is the input kind of an earlierFact.
 const inputEarlier = "Route/earlier"
@@ -26,14 +26,14 @@ const inputEarlier = "Route/earlier"
 // earlierFact holds the stored content of an earlier version of a route.
 type earlierFact struct {
 	content record.Content
-	// revokeOnly means that the content may lose backends but must not gain any. It is the last content that can be
-	// served, so it must never wait for another record.
+	// revokeOnly means that recompiling may remove backends from the content but must not add any. A new backend would
+	// make the content wait for that backend's record, and there is no older content to serve meanwhile.
 	revokeOnly bool
 }
 
-// SetEarlier sets the earlier contents that are served for a route, a Gateway or a ListenerSet: the content that it was
-// rolled back to, and the previous content. Either may be nil. For each outdated content, the output has a Put of kind
-// record.KindEarlier.
+// SetEarlier tells the compiler which earlier contents of a route, a Gateway or a ListenerSet may be served: the
+// content that it was rolled back to, and the previous content. Either may be nil. For each content whose references
+// now resolve differently, the output has a Put of kind record.KindEarlier.
 func (c *Compiler) SetEarlier(route record.Key, rollback, previous *record.Content) Output {
 	dirty := map[record.Key]struct{}{}
 	for _, k := range c.earlier[route] {
@@ -49,7 +49,8 @@ func (c *Compiler) SetEarlier(route record.Key, rollback, previous *record.Conte
 		c.facts[objectOf(k)] = &earlierFact{content: *content, revokeOnly: content != rollback}
 		c.earlier[route], dirty[k] = append(c.earlier[route], k), struct{}{}
 		if r := c.results[k]; r != nil {
-			r.put = Put{} // The store holds the old content (again or still), so repeat the put.
+			// Forget the last Put so that it is emitted again: the store still, or again, holds the outdated content.
+			r.put = Put{}
 		}
 	}
 	return c.compileAll(dirty)
@@ -76,13 +77,13 @@ func Resolve(cfg Config, events []event.Event, route record.Key, earlier record.
 func compileEarlier(v *view, k record.Key) compiled {
 	stored := fact[earlierFact](v, inputEarlier, k.Namespace, k.Name)
 	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
-		return v.atLevel(revokeListeners(v, replaced.Kind, stored.content))
+		return v.atLevel(withoutUngrantedRefs(v, replaced.Kind, stored.content))
 	}
 	var route record.Route
 	if record.UnmarshalWhole(stored.content.Payload, &route) != nil {
 		return compiled{}
 	}
-	if f := factOfSpec(route); f != nil && !stored.revokeOnly {
+	if f := routeFactFromRecord(route); f != nil && !stored.revokeOnly {
 		spec := route.Spec
 		route = compileSpec(v, f)
 		route.Spec = spec
@@ -117,8 +118,9 @@ func (v *view) keptSpec(f *routeFact) []byte {
 	return mustJSON(spec)
 }
 
-// factOfSpec returns the fact that a route was compiled from, or nil if the record lacks its spec.
-func factOfSpec(r record.Route) *routeFact {
+// routeFactFromRecord rebuilds the routeFact that a route record was compiled from, using the spec stored in the
+// record. It returns nil if the record has no spec.
+func routeFactFromRecord(r record.Route) *routeFact {
 	f := &routeFact{identity: identity{object: r.Object, created: r.Created}}
 	into := map[string]any{"HTTPRoute": &f.http, "GRPCRoute": &f.grpc, "TLSRoute": &f.tls, "TCPRoute": &f.tcp,
 		"UDPRoute": &f.udp}

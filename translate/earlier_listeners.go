@@ -10,17 +10,17 @@ import (
 // The last good version of a Gateway or a ListenerSet is served while proxies reject the newest version. If a part of
 // the good version loses its ReferenceGrant, that part is changed to look as if it had been compiled without the grant.
 
-// grantRevoker removes from a record the references that no ReferenceGrant allows any more.
-type grantRevoker struct {
+// ungrantedRefRemover removes from a record the references that no ReferenceGrant allows any more.
+type ungrantedRefRemover struct {
 	*view
 	owner   record.Object
 	revoked bool
 }
 
-// revokeListeners returns an earlier content of a Gateway or a ListenerSet without the references that are no longer
+// withoutUngrantedRefs returns an earlier content of a Gateway or a ListenerSet without the references that are no longer
 // allowed. It returns the zero value if all references are still allowed.
-func revokeListeners(v *view, kind record.Kind, earlier record.Content) (out compiled) {
-	r := &grantRevoker{view: v}
+func withoutUngrantedRefs(v *view, kind record.Kind, earlier record.Content) (out compiled) {
+	r := &ungrantedRefRemover{view: v}
 	switch value, _ := record.Decode(kind, earlier.Payload); o := value.(type) {
 	case *record.Gateway:
 		r.owner = o.Object
@@ -38,9 +38,9 @@ func revokeListeners(v *view, kind record.Kind, earlier record.Content) (out com
 	return out
 }
 
-// checkRevoked reports whether objects of fromKind in the owner's namespace have lost the permission to use a record.
-// If so, it appends a problem to problems.
-func (r *grantRevoker) checkRevoked(fromKind string, k record.Key, problems *[]record.Problem) bool {
+// checkRevoked reports whether no ReferenceGrant allows objects of fromKind in the owner's namespace to refer to the
+// object behind the key any more. If so, it appends a problem to problems and sets r.revoked.
+func (r *ungrantedRefRemover) checkRevoked(fromKind string, k record.Key, problems *[]record.Problem) bool {
 	to := objectOf(k)
 	if k.Namespace == "" || r.granted(fromKind, r.owner.Namespace, to.kind, to.namespace, to.name) {
 		return false
@@ -53,7 +53,7 @@ func (r *grantRevoker) checkRevoked(fromKind string, k record.Key, problems *[]r
 	return true
 }
 
-func (r *grantRevoker) revokeListenerRefs(listeners []record.Listener, policies []record.Attached) {
+func (r *ungrantedRefRemover) revokeListenerRefs(listeners []record.Listener, policies []record.Attached) {
 	for i := range listeners {
 		l := &listeners[i]
 		for at, k := range slices.Backward(l.SecretKeys) {
@@ -77,7 +77,7 @@ func (r *grantRevoker) revokeListenerRefs(listeners []record.Listener, policies 
 	}
 }
 
-func (r *grantRevoker) revokeGatewayRefs(g *record.Gateway) {
+func (r *ungrantedRefRemover) revokeGatewayRefs(g *record.Gateway) {
 	if g.ClientKey != nil && r.checkRevoked(r.owner.Kind, *g.ClientKey, &g.Problems) {
 		g.Client, g.ClientKey = "", nil
 	}

@@ -18,8 +18,8 @@ import (
 // invalid.
 const reasonInvalidFilter = "InvalidFilter"
 
-// readExtension reads a filter of the type ExtensionRef.
-func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
+// readExtensionRef reads a filter of the type ExtensionRef.
+func readExtensionRef(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
 	switch ref := value(f.ExtensionRef); {
 	case filterkind.RefersToKind(f, policyv1.KindRouteFilter):
 		if err := r.readRouteFilter(f, a); err != nil {
@@ -60,8 +60,8 @@ func (r *ruleCompiler) readRouteFilter(in *gatewayv1.HTTPRouteFilter, a *action)
 		return errors.New("spec is empty, or has a filter that this release does not know: set a supported filter")
 	}
 	f, text, err := kind.Compile(feature.Extension{Spec: spec.RouteFilter, GRPC: r.spec.grpc,
-		Objects: policyResolver{r.view, p.Object}, CheckRegex: r.checkRewrite})
-	if err == nil && !r.spec.takeRoom(f.Size*max(len(r.rule.Matches), 1)) {
+		Objects: policyResolver{r.view, p.Object}, CheckRegex: r.checkRewriteRegex})
+	if err == nil && !r.spec.reserveBodyBytes(f.Size*max(len(r.rule.Matches), 1)) {
 		err = errBodyBudget
 	}
 	if err != nil {
@@ -74,8 +74,9 @@ func (r *ruleCompiler) readRouteFilter(in *gatewayv1.HTTPRouteFilter, a *action)
 	return nil
 }
 
-// checkRewrite checks the regular expression of a rewrite. Envoy compiles the expression once for each match.
-func (r *ruleCompiler) checkRewrite(expr string) error {
+// checkRewriteRegex validates the regular expression of a rewrite, and charges it to the route's regex budget once for
+// each match of the rule, because Envoy compiles it once for each match.
+func (r *ruleCompiler) checkRewriteRegex(expr string) error {
 	before := r.spec.regexes.spent
 	if err := r.spec.regexes.check(expr); err != nil {
 		return err

@@ -18,19 +18,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A global policy is compiled into its own record, which by itself affects no Gateway. The leader rolls out the global
-// policies that are in the installation's namespace.
+// A global policy is an AccessPolicy with spec.global. It is compiled into its own record, which by itself affects no
+// Gateway. It takes effect when the leader rolls it out, which the leader does only for policies in the namespace where
+// Fleetgate is installed.
 
 const (
-	defaultSoak = 10 * time.Second
-	maxSoak     = time.Hour
+	defaultSoakTime = 10 * time.Second
+	maxSoakTime     = time.Hour
 	// maxGlobalPolicyBytes limits the compiled size of one version of a policy. A rollout's record holds several
 	// versions.
 	maxGlobalPolicyBytes = 128 << 10
 )
 
-// describeGlobal adds the compiled form of a global policy to its record, or the problem that prevents compiling it.
-func describeGlobal(v *view, p *attach.Policy, out *record.Policy) {
+// addCompiledGlobalPolicy adds the compiled form of a global policy to its record, or the problem that prevents compiling it.
+func addCompiledGlobalPolicy(v *view, p *attach.Policy, out *record.Policy) {
 	g := v.compileAccess(p).Guard
 	if specOf[policyv1.AccessPolicySpec](p).Global == nil {
 		return
@@ -53,11 +54,11 @@ func describeGlobal(v *view, p *attach.Policy, out *record.Policy) {
 }
 
 func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
-	if err := checkGlobal(g.Spec); err != nil {
+	if err := validateGlobalSpec(g.Spec); err != nil {
 		return nil, err
 	}
 	in := g.Spec.Global
-	out := &record.GlobalPolicy{Attached: accessEntry(g, ""), Emergency: in.Emergency, Soak: defaultSoak}
+	out := &record.GlobalPolicy{Attached: accessPolicyEntry(g, ""), Emergency: in.Emergency, Soak: defaultSoakTime}
 	if out.Clusters, err = canonicalSelector("clusterSelector", in.ClusterSelector); err != nil {
 		return nil, err
 	}
@@ -66,8 +67,8 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 	}
 	if in.SoakSeconds != nil {
 		out.Soak = time.Duration(*in.SoakSeconds) * time.Second
-		if out.Soak < 0 || out.Soak > maxSoak {
-			return nil, fmt.Errorf("global.soakSeconds must be from 0 to %.0f", maxSoak.Seconds())
+		if out.Soak < 0 || out.Soak > maxSoakTime {
+			return nil, fmt.Errorf("global.soakSeconds must be from 0 to %.0f", maxSoakTime.Seconds())
 		}
 	}
 	if in.Until != nil {
@@ -81,12 +82,14 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		return nil, fmt.Errorf("global: the policy compiles to %d KiB, and the limit is %d KiB: split it",
 			len(payload)>>10, maxGlobalPolicyBytes>>10)
 	}
-	out.ID = record.Hash(payload) // The ID covers descriptions, so they must use only package frozen's texts.
+	// The hashed payload includes the descriptions of settings. They must use only texts from package frozen, or
+	// rewording one would change the ID.
+	out.ID = record.Hash(payload)
 	return out, err
 }
 
-// checkGlobal repeats the validation rules of the CRD, because a cluster may have a different version of the CRD.
-func checkGlobal(spec *policyv1.AccessPolicySpec) error {
+// validateGlobalSpec repeats the validation rules of the CRD, because a cluster may have a different version of the CRD.
+func validateGlobalSpec(spec *policyv1.AccessPolicySpec) error {
 	takesAll := func(r policyv1.AccessRule) bool { return r.Match == nil }
 	switch {
 	case len(spec.TargetRefs) > 0 || spec.Authentication != nil || spec.Public:

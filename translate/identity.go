@@ -14,12 +14,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A backend that trusts a header such as X-User usually trusts it on all paths. So if authentication or an ExternalAuth
-// filter sets an identity header in one part of an object, the object's other parts remove that header from requests.
-// Package headerplan decides which headers to remove.
+// An identity header, such as X-User, tells a backend who the client is, and backends usually trust it on all paths. So
+// if authentication or an ExternalAuth filter sets such a header in one rule or listener, the object's other rules or
+// listeners remove it from requests. Package headerplan decides which headers to remove.
 
-// headerCheckOf describes which request headers an AccessPolicy reads, sets and removes.
-func headerCheckOf(p *attach.Policy) headerplan.Check {
+// headerUsageOf describes which request headers an AccessPolicy reads, sets and removes.
+func headerUsageOf(p *attach.Policy) headerplan.Check {
 	return headerplan.PolicyCheck(p.Object.Name, feature.HeadersOf(specOf[policyv1.AccessPolicySpec](p)))
 }
 
@@ -56,12 +56,13 @@ func (v *view) filterIdentityHeaders(route record.Object, rule *gatewayv1.HTTPRo
 	return out
 }
 
-// stripIdentityHeaders makes g, the first policy of a listener, remove client-supplied identity headers before any auth
-// check runs. own lists all policies of the listener. replaced lists the policies that target the whole object.
+// stripIdentityHeaders prepends a filter to the listener's first AccessPolicy, g, that removes client-supplied identity
+// headers before any auth check runs. own lists all enforced policies of the listener. replaced lists the policies that
+// target the whole Gateway or ListenerSet. Their identity headers are removed too.
 func stripIdentityHeaders(g *record.Guard, own, replaced []*attach.Policy) {
 	var checks []headerplan.Check
 	for _, p := range own {
-		checks = append(checks, headerCheckOf(p))
+		checks = append(checks, headerUsageOf(p))
 	}
 	names := headerplan.HeadersToRemove(identityHeaders(slices.Concat(own, replaced)...), checks)
 	if len(names) > 0 && g.Problem == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// KeepBackends sets whether the committed backends stay in use regardless of changes to their Services and policies.
-// Their endpoints then follow only the pods. It requires Config.Committed.
+// KeepBackends sets whether the committed backend records stay in use regardless of changes to their Services and
+// policies. While they do, endpoints records change only when pods change. It requires Config.Committed.
 func (c *Compiler) KeepBackends(keep bool) Output {
 	if keep == c.keepBackends || c.cfg.Committed == nil {
 		return Output{}
@@ -26,7 +26,8 @@ func (c *Compiler) KeepBackends(keep bool) Output {
 	return c.compileAll(dirty)
 }
 
-// keptEndpoints replaces compileEndpoints while KeepBackends is on. ok is false if there are no committed endpoints.
+// keptEndpoints is called instead of compileEndpoints while KeepBackends is on. ok is false if there are no committed
+// endpoints.
 func keptEndpoints(v *view, k record.Key) (_ compiled, ok bool) {
 	var stored record.Endpoints
 	if payload := v.c.cfg.Committed(k); payload == nil || record.Unmarshal(payload, &stored) != nil {
@@ -47,7 +48,8 @@ func keptServiceEndpoints(v *view, k record.Key, stored record.Endpoints) (_ com
 		return compiled{value: stored}, true
 	}
 	pods := v.usableEndpoints(k, fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)), found, port)
-	if !named && !envoy.HasEndpoints(pods.Bytes) { // Only the stored endpoints still identify the port.
+	// Keep the stored endpoints: the Service no longer names the port, so an empty list would lose the port number.
+	if !named && !envoy.HasEndpoints(pods.Bytes) {
 		return compiled{value: stored}, true
 	}
 	if pods.Problem == nil {

@@ -75,8 +75,9 @@ func (v *view) lastInfrastructure(g *gatewayFact) *record.Infrastructure {
 	return new(value(last.Infrastructure))
 }
 
-// mergeValidFields merges the valid fields of two specs. It visits the fields in reverse order, so that tls is kept if
-// http3 conflicts with it.
+// mergeValidFields merges the valid fields of the class's spec and the Gateway's own spec. It skips any field that
+// would make the result invalid. It visits the fields in reverse order, so that of conflicting tls and http3 fields,
+// tls is the one that is kept.
 func (v *view) mergeValidFields(class, own v1alpha1.EnvoyFleetSpec) (out v1alpha1.EnvoyFleetSpec) {
 	for i := reflect.TypeOf(out).NumField() - 1; i >= 0; i-- {
 		for _, from := range []v1alpha1.EnvoyFleetSpec{class, own} {

@@ -9,7 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// withListenerFields returns e with the ListenerFields of the validated parameters added.
+// withListenerFields returns the Edge with the listener settings of a validated spec added: HTTP/3, TLS, forwarding of
+// client certificates, timeouts and keepalive.
 func withListenerFields(e record.Edge, s v1alpha1.EnvoyFleetSpec) record.Edge {
 	if h := s.HTTP3; h != nil && !h.Disabled {
 		e.HTTP3 = &record.HTTP3{Advertised: map[int32]int32{}, BypassProxies: h.BypassProxies}

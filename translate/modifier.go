@@ -21,11 +21,12 @@ const afterUpgrade = "only after the upgrade of Fleetgate: ask its operator to r
 type headerOps struct {
 	add    []*corev3.HeaderValueOption
 	remove []string
-	server []envoy.HeaderChange // changes to the Server header, which envoy.HeadersFilter must repeat
+	// changes to the Server header; Envoy overwrites that header, so envoy.HeadersFilter applies them again
+	server []envoy.HeaderChange
 }
 
 // then combines the changes of two consecutive modifiers into one. Within one modifier, Envoy removes headers before it
-// adds any.
+// adds any. So the result omits the first modifier's additions of headers that the next modifier removes.
 func (o headerOps) then(next headerOps) headerOps {
 	removed := func(h *corev3.HeaderValueOption) bool {
 		return slices.ContainsFunc(next.remove, func(name string) bool { return strings.EqualFold(name, h.Header.Key) })
@@ -69,7 +70,7 @@ func (r *ruleCompiler) readHeaderModifier(f *gatewayv1.HTTPHeaderFilter, in envo
 			return headerOps{}, err
 		}
 		if in.Keeps(name) && r.view.c.cfg.Allows(format.OwnHeaders) {
-			r.reportHeaderKept(fmt.Sprintf("header %q cannot be removed, because the proxy writes it afterwards: take it "+
+			r.noteIneffectiveHeaderChange(fmt.Sprintf("header %q cannot be removed, because the proxy writes it afterwards: take it "+
 				"out of the filter", name))
 		}
 	}
@@ -94,13 +95,13 @@ func (r *ruleCompiler) checkHeaderChange(name string, harmless func(string) bool
 func (r *ruleCompiler) serverHeaderChanges(o headerOps) []envoy.HeaderChange {
 	changes := envoy.ServerChanges(o.remove, o.add)
 	if len(changes) > 0 && !r.view.c.cfg.Allows(format.OwnHeaders) {
-		r.reportHeaderKept(`header "Server" can be changed ` + afterUpgrade)
+		r.noteIneffectiveHeaderChange(`header "Server" can be changed ` + afterUpgrade)
 		return nil
 	}
 	return changes
 }
 
-// reportHeaderKept records that a header change has no effect. The rule is still served.
-func (r *ruleCompiler) reportHeaderKept(message string) {
+// noteIneffectiveHeaderChange records that a header change has no effect. The rule is still served.
+func (r *ruleCompiler) noteIneffectiveHeaderChange(message string) {
 	r.note(&record.Problem{Condition: record.ConditionHeadersEffective, Reason: "HeaderKept", Message: message})
 }

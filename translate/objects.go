@@ -18,13 +18,13 @@ import (
 type Objects struct {
 	mu          sync.RWMutex
 	byNamespace map[string]map[kindAndName]*event.Compact // keyed by owningNamespace
-	sliceNames  map[serviceName][]string                  // the sorted names of each Service's EndpointSlices
+	sliceNames  map[namespacedServiceName][]string        // the sorted names of each Service's EndpointSlices
 	count       int
 }
 
 type (
-	kindAndName struct{ kind, name string }
-	serviceName struct{ namespace, name string }
+	kindAndName           struct{ kind, name string }
+	namespacedServiceName struct{ namespace, name string }
 )
 
 // owningNamespace returns the namespace that an object belongs to. A Namespace belongs to itself.
@@ -35,14 +35,14 @@ func owningNamespace(ref event.Ref) string {
 	return ref.Namespace
 }
 
-// Set stores or deletes the object of an event, and reports whether it was there before.
+// Set stores or deletes the object of an event, and reports whether that object was already stored.
 func (o *Objects) Set(e event.Event) (existed bool) {
 	ref, packed := e.Ref(), e.Pack()
 	space, id := owningNamespace(ref), kindAndName{ref.Kind, ref.Name}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.byNamespace == nil {
-		o.byNamespace, o.sliceNames = map[string]map[kindAndName]*event.Compact{}, map[serviceName][]string{}
+		o.byNamespace, o.sliceNames = map[string]map[kindAndName]*event.Compact{}, map[namespacedServiceName][]string{}
 	}
 	old := o.byNamespace[space][id]
 	if old != nil {
@@ -69,17 +69,18 @@ func (o *Objects) Set(e event.Event) (existed bool) {
 // reindexSlice indexes an EndpointSlice under its current Service. It unpacks the old version only if the slice is not
 // yet indexed under that Service.
 func (o *Objects) reindexSlice(e event.Event, old *event.Compact) {
-	now := serviceName{e.Namespace, serviceOfEvent(e)}
+	now := namespacedServiceName{e.Namespace, serviceOfEvent(e)}
 	at, listed := slices.BinarySearch(o.sliceNames[now], e.Name)
 	if listed {
 		return
 	}
-	was := serviceName{e.Namespace, serviceOfEvent(event.Event{Packed: old})}
+	was := namespacedServiceName{e.Namespace, serviceOfEvent(event.Event{Packed: old})}
 	o.sliceNames[was] = slices.DeleteFunc(o.sliceNames[was], func(name string) bool { return name == e.Name })
 	if len(o.sliceNames[was]) == 0 {
 		delete(o.sliceNames, was)
 	}
-	if strings.HasPrefix(e.Name, now.name) { // In this common case, both names can share one string's memory.
+	// A slice's name usually begins with its Service's name. Take a substring, so that both share memory.
+	if strings.HasPrefix(e.Name, now.name) {
 		now.name = e.Name[:len(now.name)]
 	}
 	if now.name != "" {
@@ -114,9 +115,9 @@ func (o *Objects) Get(ref event.Ref) *event.Compact {
 func (o *Objects) Slices(namespace, service string) (out []event.Event) {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
-	for _, name := range o.sliceNames[serviceName{namespace, service}] {
+	for _, name := range o.sliceNames[namespacedServiceName{namespace, service}] {
 		id := kindAndName{"EndpointSlice", name}
-		out = append(out, id.event(namespace, o.byNamespace[namespace][id]))
+		out = append(out, id.toEvent(namespace, o.byNamespace[namespace][id]))
 	}
 	return out
 }
@@ -146,14 +147,14 @@ func (o *Objects) All() iter.Seq[event.Event] {
 
 func (o *Objects) yieldNamespace(namespace string, yield func(event.Event) bool) (more bool) {
 	for id, packed := range o.byNamespace[namespace] {
-		if !yield(id.event(namespace, packed)) {
+		if !yield(id.toEvent(namespace, packed)) {
 			return false
 		}
 	}
 	return true
 }
 
-func (id kindAndName) event(space string, packed *event.Compact) event.Event {
+func (id kindAndName) toEvent(space string, packed *event.Compact) event.Event {
 	if id.kind == "Namespace" {
 		space = ""
 	}

@@ -23,9 +23,9 @@ import (
 // kindTrafficPolicy is the kind of the policy that says how requests, responses and backends are treated.
 const kindTrafficPolicy = policyv1.KindTraffic
 
-// policiesTargeting returns the policies of a kind that target a route, a Gateway or a ListenerSet. For dependency
-// tracking, the policies count as a part of the object (see placeInSets). So the many objects without policies need no
-// extra dependency.
+// policiesTargeting returns the policies of a kind that target a route, a Gateway or a ListenerSet. It records a
+// dependency only on the target object, because placeInSets reports a change to these policies as a change to their
+// target. So the many objects without policies need no extra dependency.
 func (v *view) policiesTargeting(kind string, of record.Object) (out attach.Candidates) {
 	v.reads.Add(input{of.Kind, of.Namespace, of.Name})
 	if kind != kindAccess && !v.c.cfg.Allows(format.Policies) {
@@ -42,8 +42,8 @@ func (v *view) policiesTargeting(kind string, of record.Object) (out attach.Cand
 	return v.readPolicies(out)
 }
 
-// targetOfPolicySet returns the object that the policies in a set target. It returns false unless policiesTargeting
-// reads that set.
+// targetOfPolicySet returns the object that all policies in a set target. It returns false unless the set holds the
+// AccessPolicies or TrafficPolicies of an object other than a Service. Only those sets are read by policiesTargeting.
 func targetOfPolicySet(set input) (input, bool) {
 	kind, name := recordname.Split(set.name)
 	own := set.kind == kindAccess+"/all" || set.kind == kindTrafficPolicy+"/all"
@@ -94,7 +94,7 @@ func (v *view) compileTraffic(p *attach.Policy) ([]feature.Effect, []record.Prob
 func describeTraffic(v *view, p *attach.Policy, out *record.Policy) {
 	effects, problems := v.compileTraffic(p)
 	_, backendProblems := backendSettings(p)
-	out.Problems = slices.Concat(out.Problems, misplacedFields(p, effects), serviceFieldProblems(v, p))
+	out.Problems = slices.Concat(out.Problems, ineffectiveFieldProblems(p, effects), serviceFieldProblems(v, p))
 	for _, problem := range append(problems, backendProblems...) {
 		problem.Message += "; the field is ignored"
 		if blocksAcceptance(problem) {
@@ -135,24 +135,25 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 	target, versions := targetOfObject(owner), []string(nil)
 	for _, target.Section = range sections {
 		for _, p := range v.enforcedPolicies(access).All(target) {
-			versions = append(versions, target.Section, accessVersion(p))
+			versions = append(versions, target.Section, accessPolicySpecID(p))
 		}
 	}
 	v.setAccessHash(versions)
 	var enforced, reported regexBudget
 	for _, target.Section = range sections {
 		copies := 1
-		if target.Section == "" && owner.Kind == "ListenerSet" { // A ListenerSet uses the Gateway's proxies.
+		// A ListenerSet shares the Gateway's proxies, so its policy is copied to each of its listeners.
+		if target.Section == "" && owner.Kind == "ListenerSet" {
 			copies = max(len(sections)-1, 1)
 		}
 		for _, p := range access.All(target) {
 			if v.isReportOnly(p) {
-				out = append(out, reported.chargeListener(v.compileForTarget(p), target.Section, copies))
+				out = append(out, reported.chargeListenerPolicy(v.compileForTarget(p), target.Section, copies))
 			}
 		}
-		own := headerplan.Order(v.enforcedPolicies(access).All(target), headerCheckOf)
+		own := headerplan.SortByHeaderDependencies(v.enforcedPolicies(access).All(target), headerUsageOf)
 		for i, p := range own {
-			out = append(out, enforced.chargeListener(v.compileAccess(p), target.Section, copies))
+			out = append(out, enforced.chargeListenerPolicy(v.compileAccess(p), target.Section, copies))
 			if i == 0 {
 				stripIdentityHeaders(out[len(out)-1].Guard, own, access.All(target.WithoutSection()))
 			}
@@ -160,14 +161,14 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		if p := traffic.Winner(target); p != nil {
 			effects, _ := v.compileTraffic(p)
 			out = append(out, record.Attached{Policy: p.Object, Section: target.Section,
-				Settings: append(v.settingsOf(effects), gatewayDefaults(p, target)...)})
+				Settings: append(v.settingsFromEffects(effects), gatewayBackendDefaults(p, target)...)})
 		}
 	}
 	return out
 }
 
 func listenerAccessEntry(g *feature.Guard, section string) record.Attached {
-	out := accessEntry(g, section)
+	out := accessPolicyEntry(g, section)
 	for _, stage := range append(slices.Clip(g.Stages), g.GlobalLimits) {
 		if stage != nil && len(g.Problems) == 0 {
 			out.Guard.Stages = append(out.Guard.Stages, mustBytes(stage, nil))
@@ -176,7 +177,7 @@ func listenerAccessEntry(g *feature.Guard, section string) record.Attached {
 	return out
 }
 
-func (v *view) settingsOf(effects []feature.Effect) (out []record.Setting) {
+func (v *view) settingsFromEffects(effects []feature.Effect) (out []record.Setting) {
 	for _, e := range effects {
 		s := v.switchSetting(e.Field, e.Value, !e.Off)
 		s.Filter = e.Filter

@@ -43,8 +43,8 @@ func whyUnusable(crt, key []byte) string {
 func isCertificate(b *pem.Block) bool { return b.Type == "CERTIFICATE" }
 func isKey(b *pem.Block) bool         { return strings.HasSuffix(b.Type, "PRIVATE KEY") }
 
-// pemBlocks returns up to maxChain PEM blocks for which is returns true. The limit exists because indexOfMatchingCert
-// tries all combinations.
+// pemBlocks returns up to maxChain PEM blocks that satisfy the predicate. The limit exists because indexOfMatchingCert
+// tries every certificate with every key.
 func pemBlocks(text []byte, is func(*pem.Block) bool) (out []*pem.Block) {
 	for block, rest := pem.Decode(text); block != nil && len(out) < maxChain; block, rest = pem.Decode(rest) {
 		if is(block) {
@@ -66,31 +66,31 @@ func indexOfMatchingCert(certs, keys []*pem.Block) int {
 
 const pemBegin = "-----BEGIN "
 
-// whyNotPEM returns what is wrong with the encoding of text, and how to fix it, or "" if it finds no fault. place names
-// the text in the message.
-func whyNotPEM(place string, text []byte) string {
+// whyNotPEM returns what is wrong with the encoding of text, and how to fix it, or "" if it finds no fault. The first
+// argument is what the message calls the text, such as "tls.crt".
+func whyNotPEM(fieldName string, text []byte) string {
 	decoded, _ := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	begun := bytes.Count(text, []byte(pemBegin))
 	switch {
 	case bytes.HasPrefix(text, []byte("\ufeff"+pemBegin)):
-		return place + " begins with a byte order mark: save it as UTF-8 without one"
+		return fieldName + " begins with a byte order mark: save it as UTF-8 without one"
 	case bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")):
-		return place + " is in UTF-16: save it as UTF-8 without a byte order mark"
+		return fieldName + " is in UTF-16: save it as UTF-8 without a byte order mark"
 	case isDER(text):
-		return place + " is binary (DER or PKCS#12): convert it to PEM"
+		return fieldName + " is binary (DER or PKCS#12): convert it to PEM"
 	case bytes.Contains(decoded, []byte(pemBegin)):
-		return place + " is base64-encoded twice: encode it once for data, or not at all for stringData"
+		return fieldName + " is base64-encoded twice: encode it once for data, or not at all for stringData"
 	case isDER(decoded):
-		return place + " is base64 without the BEGIN and END lines of PEM: add them"
-	case begun > len(pemLine.FindAll(text, -1)):
-		return place + " has lost its line breaks, or is indented: put each BEGIN and END on a line of its own"
+		return fieldName + " is base64 without the BEGIN and END lines of PEM: add them"
+	case begun > len(pemBeginLinePattern.FindAll(text, -1)):
+		return fieldName + " has lost its line breaks, or is indented: put each BEGIN and END on a line of its own"
 	case hasMalformedPEM(text):
-		return place + " holds a malformed PEM block: correct it"
+		return fieldName + " holds a malformed PEM block: correct it"
 	}
 	return ""
 }
 
-var pemLine = regexp.MustCompile(`(?m)^-----BEGIN [A-Z0-9 #]+-----[ \t\r]*$`)
+var pemBeginLinePattern = regexp.MustCompile(`(?m)^-----BEGIN [A-Z0-9 #]+-----[ \t\r]*$`)
 
 func isDER(b []byte) bool {
 	var v asn1.RawValue
@@ -110,14 +110,14 @@ var unsupportedPEMTypes = map[string]string{
 const msgEncryptedKey = "holds an encrypted key: decrypt it with `openssl pkey`"
 
 // whyOtherFormat describes the first PEM block in text whose format Envoy cannot read, or returns "" if there is none.
-// place names the text in the message.
-func whyOtherFormat(place string, text []byte) string {
+// The first argument is what the message calls the text, such as "tls.crt".
+func whyOtherFormat(fieldName string, text []byte) string {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
-			return place + " " + msgEncryptedKey
+			return fieldName + " " + msgEncryptedKey
 		}
 		if why, ok := unsupportedPEMTypes[block.Type]; ok {
-			return place + " " + why
+			return fieldName + " " + why
 		}
 	}
 	return ""

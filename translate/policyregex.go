@@ -13,8 +13,8 @@ import (
 )
 
 // The matches of an AccessPolicy become regular expressions, which count towards the regexBudget of the policy's
-// target. Policies in Report mode have a separate budget, so that they cannot use up the budget of anything that
-// affects responses.
+// target. Policies in Report mode have a separate budget. Otherwise they could leave no room for enforced policies or
+// route matches, and so change responses.
 
 const (
 	msgTooManyRegexes = "its matches need more regular expressions than its target has room for: list fewer or " +
@@ -28,8 +28,8 @@ type guarded struct {
 	regexCost int
 }
 
-// withRegexCost computes the cost of a policy's regular expressions. It marks the policy invalid if the cost exceeds
-// the budget of any possible target.
+// withRegexCost computes the cost of a policy's regular expressions. It marks the policy invalid if the cost is so high
+// that no target could afford it.
 func withRegexCost(g *feature.Guard) guarded {
 	out := guarded{Guard: g}
 	for _, expr := range g.Expressions {
@@ -69,9 +69,10 @@ func (r *ruleCompiler) chargeGuards(a *action) (ok bool) {
 	return true
 }
 
-// chargeListener charges the copies of a policy to the budget, and returns the policy's entry for the record of a
-// Gateway or a ListenerSet. If the copies do not fit, the entry marks the policy as invalid.
-func (b *regexBudget) chargeListener(g guarded, section string, copies int) record.Attached {
+// chargeListenerPolicy charges the regular expressions of an AccessPolicy to the budget, once for each of the given
+// number of copies. It returns the policy's entry for the record of a Gateway or a ListenerSet. If the budget is
+// exceeded, the entry marks the policy as invalid.
+func (b *regexBudget) chargeListenerPolicy(g guarded, section string, copies int) record.Attached {
 	if b.spend(g.regexCost*copies) == nil {
 		return listenerAccessEntry(g.Guard, section)
 	}

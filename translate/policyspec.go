@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// keptPolicySpec returns the spec to store in a policy's record, or nil to store none. A spec refers to credentials but
-// never contains them.
+// keptPolicySpec returns the spec to store in a policy's record, or nil to store none. Storing it reveals no secret,
+// because a spec only refers to credentials and never contains them.
 func (v *view) keptPolicySpec(p *attach.Policy) []byte {
 	if !v.c.cfg.KeepSpecs || !v.c.cfg.Allows(format.Policies) {
 		return nil
@@ -20,7 +20,7 @@ func (v *view) keptPolicySpec(p *attach.Policy) []byte {
 	if json.Unmarshal(mustJSON(p.Spec), &fields) != nil {
 		return nil
 	}
-	if out := mustJSON(abridge(fields)); len(out) <= MaxPayload/4 {
+	if out := mustJSON(abridgeLongStrings(fields)); len(out) <= MaxPayload/4 {
 		return out
 	}
 	return nil
@@ -44,8 +44,8 @@ func (c *Compiler) committedSpec(policy record.Object, spec any) (record.Object,
 // abridgedPattern matches the placeholder that abridge puts in place of a long string.
 var abridgedPattern = regexp.MustCompile(`"\(\d+ bytes, \w+\)"`)
 
-// abridge replaces long strings, such as error pages, with their size and hash.
-func abridge(v any) any {
+// abridgeLongStrings replaces long strings, such as error pages, with their size and hash.
+func abridgeLongStrings(v any) any {
 	const longest = 256
 	switch v := v.(type) {
 	case string:
@@ -54,11 +54,11 @@ func abridge(v any) any {
 		}
 	case []any:
 		for i := range v {
-			v[i] = abridge(v[i])
+			v[i] = abridgeLongStrings(v[i])
 		}
 	case map[string]any:
 		for name := range v {
-			v[name] = abridge(v[name])
+			v[name] = abridgeLongStrings(v[name])
 		}
 	}
 	return v

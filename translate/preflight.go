@@ -8,15 +8,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 )
 
-// answersBesideCORS reports whether an action has CORS and responds without a backend. Envoy's CORS filter skips a
-// route that has no cluster. So the route sets the CORS headers itself, and a separate route handles its preflight
-// requests.
+// answersBesideCORS reports whether an action has CORS and responds without a backend, for example with a redirect.
+// Envoy's CORS filter skips a route that has no cluster. So such a route sets the CORS headers itself, and a second
+// route handles its preflight requests.
 func (a *action) answersBesideCORS() bool {
 	return a.corsOfAnswers && a.filters.Any(feature.Answers) && a.filters.Any(feature.AnswersPreflights)
 }
 
-// preflights returns the action for the CORS preflight requests of a match, and the match for the requests that the
-// preflights ask about. The action is nil if the match's own route handles the preflights.
+// preflights returns what is needed to build a separate Envoy route for the CORS preflight requests of a match: that
+// route's action, and a match for the actual requests that the preflights announce. The action is nil if no separate
+// route is needed.
 func (a *action) preflights(m *gatewayv1.HTTPRouteMatch) (*action, *gatewayv1.HTTPRouteMatch) {
 	if !a.answersBesideCORS() {
 		if a.filters.Any(feature.AnswersPreflights) && (a.grpc || excludesPreflights(m)) {

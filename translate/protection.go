@@ -17,7 +17,7 @@ func Protection(cfg Config, events []event.Event, earlier record.Content) string
 	cfg.Owns = func(string) bool { return false }
 	v := &view{c: New(cfg)}
 	v.c.Apply(events)
-	if f := factOfSpec(route); f != nil {
+	if f := routeFactFromRecord(route); f != nil {
 		compileSpec(v, f)
 	} else if len(v.enforcedPolicies(v.policiesTargeting(kindAccess, route.Object))) > 0 {
 		return record.ReasonNotEnforced // Without its spec, the route cannot be recompiled with the policies.
@@ -26,19 +26,21 @@ func Protection(cfg Config, events []event.Event, earlier record.Content) string
 }
 
 // Foresee predicts how an earlier content of a route would route requests, given the objects in events, once all its
-// AccessPolicies can be enforced. Only the shard's owner reads the policies' Secrets, so Foresee takes the settings of
-// those policies from the known contents of the route. The result is only for comparison, and must never be served.
+// AccessPolicies can be enforced. Only the shard's owner reads the policies' Secrets, so a policy that needs one cannot
+// be compiled here. Foresee copies such a policy's settings from known, which holds other contents of the same route.
+// The result is only for comparison, and must never be served.
 func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Content,
 	known []record.Content) record.Content {
 	var route record.Route
-	if record.UnmarshalWhole(earlier.Payload, &route) != nil || factOfSpec(route) == nil {
+	if record.UnmarshalWhole(earlier.Payload, &route) != nil || routeFactFromRecord(route) == nil {
 		return earlier
 	}
 	cfg.Owns = func(string) bool { return false }
 	v := &view{c: New(cfg), assumed: map[string][]record.Setting{}}
 	for _, c := range known {
 		var other struct{ Policies []record.Attached }
-		_ = record.Unmarshal(c.Payload, &other) // On error, the policy has no settings and counts as weaker.
+		// On error, Foresee finds no settings for the policies, so the prediction errs towards weaker protection.
+		_ = record.Unmarshal(c.Payload, &other)
 		for _, a := range other.Policies {
 			if a.Guard != nil && a.Guard.Problem == nil && v.assumed[a.Policy.Name] == nil {
 				v.assumed[a.Policy.Name] = a.Settings
@@ -46,12 +48,12 @@ func Foresee(cfg Config, events []event.Event, key record.Key, earlier record.Co
 		}
 	}
 	v.c.Apply(events)
-	route = compileSpec(v, factOfSpec(route))
+	route = compileSpec(v, routeFactFromRecord(route))
 	return pack(key, compiled{value: route, refs: refsOfRoute(route)}).Content()
 }
 
-// withAssumedSettings replaces an invalid policy with a valid policy that has the settings which Foresee assumes.
-// Outside Foresee, it returns g unchanged.
+// withAssumedSettings replaces a policy that failed to compile with a valid stand-in, whose settings come from
+// view.assumed. Only Foresee sets that map. In all other compilations, the policy is returned unchanged.
 func (v *view) withAssumedSettings(g *feature.Guard) *feature.Guard {
 	if v.assumed == nil || len(g.Problems) == 0 {
 		return g

@@ -9,18 +9,19 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 )
 
-// An AccessPolicy in Report mode never changes a response. It replaces no other policy, is not part of an object's
-// Access hash, and is omitted where it cannot run. It runs first, before authentication removes the credentials.
+// An AccessPolicy in Report mode never changes a response. It replaces no other policy, is not part of the hash that
+// identifies an object's AccessPolicies, and is omitted where it cannot run. It runs first, so that it sees the
+// credentials before an enforced policy removes them.
 
-// isReportOnly reports whether a policy is in Report mode. Below the format level that introduced the mode, the policy
-// is treated like any other invalid policy.
+// isReportOnly reports whether a policy is in Report mode. Below the format level that introduced the mode, it returns
+// false, and the policy fails closed like any other invalid policy.
 func (v *view) isReportOnly(p *attach.Policy) bool {
 	return specOf[policyv1.AccessPolicySpec](p).Mode == policyv1.ModeReport && p.Unreadable == "" &&
 		v.c.cfg.Allows(format.AccessRules)
 }
 
-// compileForTarget compiles a policy for the record of its target. The target does not wait for the objects that a
-// policy in Report mode refers to.
+// compileForTarget compiles an AccessPolicy for the record of its target. If the policy is in Report mode and refers to
+// objects that are still being read, the target's record is not held back for them.
 func (v *view) compileForTarget(p *attach.Policy) guarded {
 	incomplete := v.incomplete
 	g := v.compileAccess(p)
@@ -56,14 +57,14 @@ func (v *view) splitByMode(all []appliedPolicy) (reporting, enforcing []appliedP
 // addReports inserts the rule's Report-mode policies before the action's enforced policies, as long as filter slots
 // remain.
 func (r *ruleCompiler) addReports(a *action) {
-	policies, _ := r.view.splitByMode(r.policies.access[r.index])
+	policies, _ := r.view.splitByMode(r.policies.accessByRule[r.index])
 	if len(policies) == 0 {
 		return
 	}
 	added := 0
 	for _, p := range policies {
 		g := r.view.compileForTarget(p.Policy)
-		attached := accessEntry(g.Guard, p.section)
+		attached := accessPolicyEntry(g.Guard, p.section)
 		switch {
 		case attached.Guard.Idle != "":
 			r.policies.addForRule(attached, r.index)

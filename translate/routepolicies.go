@@ -16,9 +16,9 @@ import (
 
 // routePolicies are the policies of one route.
 type routePolicies struct {
-	access          [][]appliedPolicy // AccessPolicies, by rule
-	missingSections []*missingSection // by rule; see findMissingSection
-	identityHeaders []string          // headers that the auth checks of any rule set; see identity.go
+	accessByRule    [][]appliedPolicy        // AccessPolicies, by rule
+	missingSections []*missingSectionProblem // by rule; see findMissingSection
+	identityHeaders []string                 // headers that the auth checks of any rule set; see identity.go
 	traffic         attach.Candidates
 	attached        []record.Attached
 }
@@ -53,14 +53,15 @@ func ruleTarget(route record.Object, rule string) attach.Target {
 	return target
 }
 
-// readPolicies finds the policies of a route, and sets view.access. If any rule has its own AccessPolicy, the matches
-// of all rules decide which requests that policy checks. The matches then count as a part of the route's protection.
+// readPolicies finds the policies of a route, and sets view.access to a hash of its enforced AccessPolicies. If any
+// rule has its own AccessPolicy, the hash also covers the matches of all rules, because together they decide which
+// requests that policy checks.
 func readPolicies(v *view, spec *routeSpec) *routePolicies {
 	out := &routePolicies{traffic: v.policiesTargeting(kindTrafficPolicy, spec.object)}
 	access := v.policiesTargeting(kindAccess, spec.object)
 	var versions []string
 	for _, p := range v.policiesForRule(v.enforcedPolicies(access), spec.object, "") {
-		versions = append(versions, accessVersion(p.Policy))
+		versions = append(versions, accessPolicySpecID(p.Policy))
 	}
 	byRule, names := false, make([]string, len(spec.rules))
 	for i := range spec.rules {
@@ -76,7 +77,7 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 		}
 		ofRule := func(a appliedPolicy) bool { return a.section != "" && !v.isReportOnly(a.Policy) }
 		byRule = byRule || stray != nil || slices.ContainsFunc(all, ofRule)
-		for _, name := range namedPolicies(&spec.rules[i]) {
+		for _, name := range accessPolicyNamesInFilters(&spec.rules[i]) {
 			byRule = byRule || !v.namesReportOnlyPolicy(spec.object.Namespace, name)
 			p := fact[attach.Policy](v, kindAccess, spec.object.Namespace, name)
 			if p != nil && !slices.ContainsFunc(all, func(a appliedPolicy) bool { return a.Object == p.Object }) {
@@ -84,25 +85,25 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 				out.identityHeaders = append(out.identityHeaders, identityHeaders(p)...)
 			}
 		}
-		out.access = append(out.access, all)
+		out.accessByRule = append(out.accessByRule, all)
 		out.identityHeaders = append(out.identityHeaders, v.filterIdentityHeaders(spec.object, &spec.rules[i])...)
 	}
 	for i := 0; byRule && i < len(spec.rules); i++ {
-		named := slices.DeleteFunc(namedPolicies(&spec.rules[i]), func(name string) bool {
+		named := slices.DeleteFunc(accessPolicyNamesInFilters(&spec.rules[i]), func(name string) bool {
 			return v.namesReportOnlyPolicy(spec.object.Namespace, name)
 		})
 		versions = append(versions, string(mustJSON(spec.rules[i].Matches)), fmt.Sprint(named))
-		_, enforced := v.splitByMode(out.access[i])
+		_, enforced := v.splitByMode(out.accessByRule[i])
 		for _, p := range enforced {
-			versions = append(versions, accessVersion(p.Policy))
+			versions = append(versions, accessPolicySpecID(p.Policy))
 		}
 	}
 	v.setAccessHash(versions)
 	return out
 }
 
-// namedPolicies returns the AccessPolicies that the filters of a rule name.
-func namedPolicies(rule *gatewayv1.HTTPRouteRule) (out []string) {
+// accessPolicyNamesInFilters returns the names of the AccessPolicies that a rule's ExtensionRef filters refer to.
+func accessPolicyNamesInFilters(rule *gatewayv1.HTTPRouteRule) (out []string) {
 	for _, f := range rule.Filters {
 		if filterkind.RefersToKind(&f, kindAccess) {
 			out = append(out, string(f.ExtensionRef.Name))
@@ -136,11 +137,11 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	if !ok {
 		r.note(&stray.Problem)
 	}
-	_, enforced := r.view.splitByMode(r.policies.access[r.index])
-	for _, p := range headerplan.Order(enforced,
-		func(p appliedPolicy) headerplan.Check { return headerCheckOf(p.Policy) }) {
+	_, enforced := r.view.splitByMode(r.policies.accessByRule[r.index])
+	for _, p := range headerplan.SortByHeaderDependencies(enforced,
+		func(p appliedPolicy) headerplan.Check { return headerUsageOf(p.Policy) }) {
 		g := r.view.compileAccess(p.Policy)
-		attached := accessEntry(g.Guard, p.section)
+		attached := accessPolicyEntry(g.Guard, p.section)
 		r.policies.addForRule(attached, r.index)
 		if attached.Guard.Problem != nil {
 			r.note(attached.Guard.Problem)
@@ -154,8 +155,8 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	return ok
 }
 
-// ownPaths returns the matches for the paths that the filters of the rule's policies respond to themselves, such as the
-// OIDC callback. Only the first rule that has a policy gets these matches.
+// ownPaths returns extra matches for the paths that the rule's AccessPolicies answer themselves, such as the OIDC
+// callback. If several rules of the route share such a path, only the first gets a match for it.
 func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
 	for _, g := range a.guards {
 		for _, own := range g.Paths {
@@ -189,12 +190,12 @@ func guardStream(v *view, out *record.Route) {
 	policies := v.policiesForRule(all, out.Object, rule)
 	_, enforced := v.splitByMode(policies)
 	for _, p := range enforced {
-		versions = append(versions, accessVersion(p.Policy))
+		versions = append(versions, accessPolicySpecID(p.Policy))
 	}
 	v.setAccessHash(versions)
 	out.Access = v.access
 	for _, p := range policies {
-		attached := accessEntry(v.compileForTarget(p.Policy).Guard, p.section)
+		attached := accessPolicyEntry(v.compileForTarget(p.Policy).Guard, p.section)
 		attached.Rules = []int{0}
 		if attached.Guard.Reports {
 			attached.Guard.Idle, attached.Guard.Refs = "the mode Report needs HTTP, so it reports nothing here", nil

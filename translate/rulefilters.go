@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// filters reads the filters of a rule or of a backend into a, in order. It calls refuse for each problem, and reports
-// whether all filters are valid.
+// filters reads the filters of a rule or of a backendRef into the action, in order. It calls refuse for each problem,
+// and reports whether all filters are valid.
 func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, refuse func(record.Problem)) bool {
 	ok := true
 	for i := range filters {
@@ -39,7 +39,7 @@ func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, r
 	return ok
 }
 
-// filterSpec returns a filter of a route together with the RouteFilter that it names.
+// filterSpec returns a route's filter together with the spec of the RouteFilter object that it refers to, if any.
 func (v *view) filterSpec(route record.Object, f *gatewayv1.HTTPRouteFilter) filterkind.Spec {
 	out := filterkind.Spec{HTTPRouteFilter: f}
 	if filterkind.RefersToKind(f, policyv1.KindRouteFilter) {
@@ -65,7 +65,8 @@ func (r *ruleCompiler) readFilter(read filterReader, f *gatewayv1.HTTPRouteFilte
 		return "UnsupportedValue", refusal
 	}
 	slots := len(a.auths)
-	if reason, err := read(r, f, a); err != nil { // The reader gives a better message for an unknown filter.
+	// Return this error first: for an unknown filter, the reader's message is more helpful than the refusal above.
+	if reason, err := read(r, f, a); err != nil {
 		return reason, err
 	}
 	if takes := len(a.auths) > slots; takes != (kind.Slot == filterkind.RouteSlot) {
@@ -94,11 +95,11 @@ var filterReaders = map[gatewayv1.HTTPRouteFilterType]filterReader{
 	gatewayv1.HTTPRouteFilterRequestMirror:   readMirror,
 	gatewayv1.HTTPRouteFilterCORS:            readCORS,
 	gatewayv1.HTTPRouteFilterExternalAuth:    readExternalAuth,
-	gatewayv1.HTTPRouteFilterExtensionRef:    readExtension,
+	gatewayv1.HTTPRouteFilterExtensionRef:    readExtensionRef,
 }
 
-// addFilter adds a filter to the action. It adds an invalid filter too, so that the filter's conflicts are reported
-// together with its error.
+// addFilter adds a filter to the action, and passes on the filter's validation error, which may be nil. It adds an
+// invalid filter too, so that conflicts with other filters are reported together with that error.
 func (a *action) addFilter(f feature.Filter, invalid error) (reason string, err error) {
 	if f.Stage != nil {
 		a.auths = append(a.auths, f.Stage)

@@ -8,10 +8,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A server that Envoy itself calls, such as an authorization server, gets a separate backend. Assembly can then omit
-// settings for the server that routes to the same Service keep. The backend's name holds the server's role in the
-// position where a variant lists its policies, as in "auth/80/forward/own-retry". Every release that supports policies
-// understands this name, so it needs no newer format level.
+// A server that Envoy itself calls, such as an authorization server, gets a separate backend record. Package assemble
+// can then omit settings from that backend without affecting routes to the same Service. The backend's name includes
+// the server's role, as "forward" in "auth/80/forward/own-retry". The role takes the position that policy names have in
+// other backend names. Every release that supports policies can therefore parse the name, and no newer format level is
+// needed.
 
 // resolveServer is like resolveBackend, but for an authorization server.
 func resolveServer(v *view, from record.Object, ref gatewayv1.BackendObjectReference, role record.Role,
@@ -22,12 +23,12 @@ func resolveServer(v *view, from record.Object, ref gatewayv1.BackendObjectRefer
 	}
 	k, problem := resolveBackend(v, from, ref, consumer)
 	if problem == nil && v.c.cfg.Allows(format.Policies) {
-		k.Name = withRole(nameOfBackend(k), role)
+		k.Name = backendNameWithRole(nameOfBackend(k), role)
 	}
 	return k, problem
 }
 
-func withRole(name backendref.Name, role record.Role) string {
+func backendNameWithRole(name backendref.Name, role record.Role) string {
 	name.Role = string(role)
 	return name.String()
 }
@@ -40,7 +41,7 @@ func (v *view) serverNames(kind *backendref.Kind, object string) (out []string) 
 	}
 	for _, consumer := range []string{consumerOwnRetry, consumerH2} {
 		name := backendName(kind, object, 0, consumer)
-		out = append(out, withRole(name, record.RoleServer), withRole(name, record.RoleForward))
+		out = append(out, backendNameWithRole(name, record.RoleServer), backendNameWithRole(name, record.RoleForward))
 	}
 	return out
 }

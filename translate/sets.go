@@ -8,9 +8,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Units look up ReferenceGrants, policies and EndpointSlices by their subject rather than by name. Each set holds the
-// objects for one subject, such as the EndpointSlices of one Service. So a change recompiles only the units that depend
-// on that subject, however large the namespace is.
+// The compiler looks up ReferenceGrants, policies and EndpointSlices by what they apply to, rather than by name. So it
+// indexes them in sets, such as the set of all EndpointSlices of one Service. A change to an object then recompiles
+// only the records that depend on the object's sets, however large the namespace is.
 
 // setsOf returns the sets that a fact in the given namespace belongs to. It may return a set twice.
 func setsOf(namespace string, fact any) (out []input) {
@@ -44,7 +44,8 @@ func setsOf(namespace string, fact any) (out []input) {
 	return out
 }
 
-// maxGrantSets limits the number of sets that one ReferenceGrant belongs to. Without the limit, it could be 256.
+// maxGrantSets limits the number of index sets that one ReferenceGrant belongs to. A grant belongs to one set for each
+// pair of its from and to entries, and can have 256 pairs.
 const maxGrantSets = 16
 
 // indexNames returns the object names under which a grant is indexed. "" stands for any name. A caller that finds the

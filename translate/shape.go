@@ -21,8 +21,8 @@ const maxBodyBytes = 256 << 10
 var errBodyBudget = fmt.Errorf("each match has a copy, and a route has room for %d bytes of fixed responses and error "+
 	"pages: shorten them, or split the route", maxBodyBytes)
 
-// takeRoom charges size bytes to the route's budget for response bodies, and reports whether they fit.
-func (s *routeSpec) takeRoom(size int) bool {
+// reserveBodyBytes charges size bytes to the route's budget for response bodies, and reports whether they fit.
+func (s *routeSpec) reserveBodyBytes(size int) bool {
 	if s.bodies+size > maxBodyBytes {
 		return false
 	}
@@ -48,7 +48,7 @@ func (r *ruleCompiler) shape(a *action) {
 			attached.Settings = append(attached.Settings, r.view.switchSetting(e.Field, e.Value, !e.Off))
 			replaced := slices.ContainsFunc(slices.Concat(effects[i+1:]...),
 				func(f feature.Effect) bool { return f.Field == e.Field })
-			if !replaced && r.reserveForEffect(a, p.Policy, e) {
+			if !replaced && r.reserveEffectBodyBytes(a, p.Policy, e) {
 				a.effects = append(a.effects, e)
 			}
 		}
@@ -65,13 +65,13 @@ func (v *view) switchSetting(field, text string, on bool) record.Setting {
 	return out
 }
 
-// reserveForEffect charges an effect on this rule to the route's budget for response bodies, and reports whether it
-// fits. If it does not fit, the rule gets a problem.
-func (r *ruleCompiler) reserveForEffect(a *action, p *attach.Policy, e feature.Effect) bool {
+// reserveEffectBodyBytes charges the response bodies in a TrafficPolicy's effect to the route's budget, once for each
+// Envoy route of the rule, and reports whether they fit. If they do not fit, the rule gets a problem.
+func (r *ruleCompiler) reserveEffectBodyBytes(a *action, p *attach.Policy, e feature.Effect) bool {
 	if !e.HasContent {
 		return true
 	}
-	if r.spec.takeRoom(r.envoyRouteCount(a) * len(e.Config.Value)) {
+	if r.spec.reserveBodyBytes(r.envoyRouteCount(a) * len(e.Config.Value)) {
 		return true
 	}
 	r.note(&record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue",
@@ -88,7 +88,8 @@ func (r *ruleCompiler) envoyRouteCount(a *action) int {
 	return n
 }
 
-// inherit fills in the fields of out that the action's TrafficPolicies set and the rule itself does not.
+// inherit copies the settings of the action's TrafficPolicies into an Envoy RouteAction. It keeps the fields that the
+// rule itself has set.
 func (a *action) inherit(out *routev3.RouteAction) {
 	for _, e := range a.effects {
 		if e.Action != nil {
@@ -98,8 +99,8 @@ func (a *action) inherit(out *routev3.RouteAction) {
 }
 
 // matchGRPCWeb extends a GRPCRoute match to gRPC-Web requests if a policy of the route configures gRPC-Web, or if the
-// route or the rule restricts access. It does so even if nothing translates gRPC-Web on this route. Otherwise a less
-// specific rule could match and translate the requests, and bypass the restriction.
+// route or the rule restricts access. It does so even if this route does not convert gRPC-Web to gRPC. Otherwise a less
+// specific rule could match and convert these requests, which would bypass the restriction.
 func (r *ruleCompiler) matchGRPCWeb(m *routev3.RouteMatch) {
 	mentions := func(p *attach.Policy) bool { return specOf[policyv1.TrafficPolicySpec](p).GRPCWeb != nil }
 	if r.spec.grpc && r.view.c.cfg.Allows(format.Policies) &&

@@ -8,8 +8,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// This file counts the filter slots that a rule uses. A request passes, in order, the checks of the rule's
-// AccessPolicies, the rule's filters, the backend's filters, and the global rate limits of the AccessPolicies.
+// This file counts the filter slots that a rule uses. A slot is a position in Envoy's HTTP filter chain that each route
+// can configure, and their number is fixed. A request passes, in order, the checks of the rule's AccessPolicies, the
+// rule's filters, the backend's filters, and the global rate limits of the AccessPolicies.
 
 // stages returns the filter configurations of the action's AccessPolicies: the checks, which fail closed, and the
 // global rate limits, which do not.
@@ -23,8 +24,8 @@ func (a *action) stages() (checks, quotas []*anypb.Any) {
 	return checks, quotas
 }
 
-// filterSlots returns the largest number of slots that the rule and backend filters use for any one request.
-func (a *action) filterSlots() int {
+// slotsUsedByFilters returns the largest number of slots that the rule and backend filters use for any one request.
+func (a *action) slotsUsedByFilters() int {
 	ofBackend := 0
 	for _, s := range a.shares {
 		if s.own != nil {
@@ -38,12 +39,12 @@ func (a *action) filterSlots() int {
 // which is not counted.
 func (a *action) usedSlots() int {
 	checks, quotas := a.stages()
-	return len(checks) + a.filterSlots() + max(len(quotas)-1, 0)
+	return len(checks) + a.slotsUsedByFilters() + max(len(quotas)-1, 0)
 }
 
 // checkSlots returns an error if a request would need more slots than there are.
 func (a *action) checkSlots() error {
-	if n := a.filterSlots(); n > envoy.RouteSlots {
+	if n := a.slotsUsedByFilters(); n > envoy.RouteSlots {
 		return fmt.Errorf("%d ExternalAuth filters for one request are not supported: use at most %d", n,
 			envoy.RouteSlots)
 	}

@@ -16,8 +16,8 @@ type division struct {
 }
 
 // splitOf returns how a rule chooses among weighted backends: by the hash key of the first backend that has a hash key.
-// It returns nil if the Gateway's loadBalancing applies to some backend. Assembly then decides, because only assembly
-// knows the Gateway's setting.
+// If no backend has one, and the Gateway's loadBalancing applies to some backend, it returns nil. Assembly then
+// decides, because only assembly knows the Gateway's setting.
 func (r *ruleCompiler) splitOf(shares []share) *division {
 	shares = slices.DeleteFunc(slices.Clone(shares), func(s share) bool {
 		return s.weight == 0 || s.cluster == InvalidCluster

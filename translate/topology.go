@@ -27,8 +27,8 @@ func (s *sliceFact) noteHints(e *discoveryv1.Endpoint) {
 	}
 }
 
-// addHints sets the topology hints of a port's ready endpoints. Zone hints are used only if every endpoint has them,
-// and the same goes for node hints. Otherwise Kubernetes is still adding or removing the hints.
+// addHints sets the topology hints of a port's ready endpoints. It uses zone hints only if every endpoint has them, and
+// likewise node hints. If only some endpoints have hints, Kubernetes is still adding or removing them.
 func (v *view) addHints(endpoints []envoy.Endpoint, from []*sliceFact, port servicePort) {
 	if !slices.ContainsFunc(from, func(s *sliceFact) bool { return s.hints != nil }) ||
 		!v.c.cfg.Allows(format.Policies) {

@@ -12,10 +12,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A source delivers a placeholder for an object that it cannot decode. Any tenant can cause this, so it affects only
-// the units that read the object. The object's last readable version stays in use. If the compiler has no readable
-// version, the object is unknown, and the units that read it keep their records. An unreadable AccessPolicy instead
-// makes its targets fail closed, because it may have gained new targets.
+// A source delivers a placeholder for an object that it cannot decode. Any tenant can create such an object, so the
+// effect must be limited to the records that depend on it. The object's last readable version stays in use. If the
+// compiler has no readable version, the dependent records keep their current content. An unreadable AccessPolicy
+// instead makes its targets fail closed, because its last readable version may lack targets that were added since.
 
 // setUnreadable records that the object of an event is a placeholder for an unreadable object.
 func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) {
@@ -25,8 +25,8 @@ func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// clearUnreadable records that an object is not unreadable. If the object was unreadable and has no fact, it marks as
-// dirty the units that kept their records for that reason.
+// clearUnreadable records that an object is readable or deleted. If it was unreadable and the compiler has no earlier
+// version of it, the records that depend on it were left unchanged. clearUnreadable marks these records as dirty.
 func (c *Compiler) clearUnreadable(in input, dirty map[record.Key]struct{}) {
 	if !c.unreadable[in] {
 		return
@@ -37,7 +37,7 @@ func (c *Compiler) clearUnreadable(in input, dirty map[record.Key]struct{}) {
 	}
 	c.mustSweep = true // The object may have a committed record that this compiler did not produce.
 	for _, read := range []string{in.kind, in.kind + inputPorts, in.kind + "/class", in.kind + "/controller"} {
-		c.markReaders([]input{{read, in.namespace, in.name}}, dirty)
+		c.markDependentsDirty([]input{{read, in.namespace, in.name}}, dirty)
 	}
 }
 
@@ -52,7 +52,7 @@ func (c *Compiler) restoreRoute(e event.Event, dirty map[record.Key]struct{}) {
 	if record.Unmarshal(c.cfg.Committed(k), &route) != nil {
 		return
 	}
-	if f := factOfSpec(route); f != nil {
+	if f := routeFactFromRecord(route); f != nil {
 		c.facts[objectOf(k)], dirty[k] = f, struct{}{}
 		c.updateQuota(objectOf(k), f)
 	}
@@ -79,9 +79,10 @@ func (c *Compiler) keepReadable(fact, old any) {
 	}
 }
 
-// keepMatches restores the matches that the rate limits of an AccessPolicy had before in the same generation. An older
-// CRD drops the matches without leaving a trace in the object, because they are inside a list. keepMatches works only
-// with an API server, because only its generations prove that the spec has not changed.
+// keepMatches restores the match fields of an AccessPolicy's rate limits, if the compiler has seen the same generation
+// of the policy with them. An API server with an older CRD drops these fields. Because they are inside a list, nothing
+// else in the object shows the loss. keepMatches does nothing for other sources than an API server, because only there
+// does an unchanged generation prove an unchanged spec.
 func (c *Compiler) keepMatches(fact, old any) {
 	p, _ := fact.(*attach.Policy)
 	if p == nil || p.Object.Kind != kindAccess || p.Object.UID == "" || !c.cfg.SlicesFollow {

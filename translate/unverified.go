@@ -12,11 +12,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// unverifiedTLSField is the TrafficPolicy field that asks for TLS without verifying the backend's certificate. If that
-// is not possible, the backend is not served, and never falls back to plaintext. Assembly decides whether a Gateway
-// allows the field.
-var unverifiedTLSField = serviceField{
-	name: record.FieldUnverifiedTLS, level: format.UnverifiedTLS, appliesDespiteConflict: true,
+// unverifiedTLSField describes the TrafficPolicy field that asks for TLS without verifying the backend's certificate.
+// If the field cannot be applied, the backend is not served. It never falls back to plaintext. Package assemble decides
+// whether a Gateway allows the field.
+var unverifiedTLSField = serviceOnlyField{
+	name: record.FieldUnverifiedTLS, minFormatLevel: format.UnverifiedTLS, appliesDespiteConflict: true,
 	isSet: func(s *policyv1.BackendSettings) bool { return s.UnverifiedTLS != nil },
 	checkPort: func(v *view, p *attach.Policy, service string, port servicePort) string {
 		if tls, _ := backendTLS(v, p.Object.Namespace, service, port); tls != nil {

@@ -7,7 +7,8 @@ import (
 )
 
 // awaitsListener reports whether a change to the endpoints of an L4 route must wait until the client has the listener
-// that restricts access to them (see resource.After). Otherwise the endpoints would briefly be open to everybody.
+// that restricts access to those endpoints (see resource.After). Otherwise the new endpoints would briefly be open to
+// everybody.
 func (s *stream) awaitsListener(t resource.Type, it *item) bool {
 	if it.after == nil || !s.types[t].present.has(it.id) {
 		return false
@@ -20,8 +21,9 @@ func (s *stream) awaitsListener(t resource.Type, it *item) bool {
 	return held != nil && held.version != newest.version && (held.opaque || held.index < it.after.Index)
 }
 
-// awaitsExtension reports whether a resource must wait until the client has accepted the newest version of an
-// Extension. If the client has not requested the Extension yet, it is still starting, and the resource does not wait.
+// awaitsExtension reports whether a resource must wait until the client has accepted the newest version of the
+// Extension that the item's after field names. A client that has not requested that Extension yet is still starting,
+// and the resource does not wait for it.
 func (s *stream) awaitsExtension(it *item) bool {
 	if it.after == nil || it.after.Extension == "" {
 		return false

@@ -14,13 +14,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The agent is a process next to Envoy that checks passwords and API keys. It uses the proxy's certificate, and
-// receives the fleet's credentials (resource.IsCredentials) over delta SDS, a service that earlier releases do not
-// have.
+// The agent is a process next to Envoy that checks passwords and API keys. It connects with the proxy's certificate,
+// and receives the fleet's credentials (resource.IsCredentials) over delta SDS. Replicas of earlier releases do not
+// offer that service.
 //
-// The agent's stream belongs to the proxy's stream: only the replica that serves the proxy accepts it, and it ends when
-// the proxy's stream ends. So it is not listed separately and counts towards no limit, and Report.Acked covers both
-// streams. Like a proxy, an agent is never sent older resources than it already has (see hold.go).
+// The agent's stream depends on the proxy's xDS stream: only the replica that serves the proxy accepts it, and it ends
+// when the proxy's stream ends. So it has no Report of its own and counts towards no stream limit, and the proxy's
+// Report.Acked covers both streams. Like a proxy, an agent is never sent older resources than it already has (see
+// hold.go).
 
 // agentHeader is the header by which a proxy says that it has an agent.
 const agentHeader = "fleetgate-agent"
@@ -30,21 +31,22 @@ var errWrongReplica = status.Error(codes.Aborted, "this replica does not serve t
 
 // agentLink is the state that a proxy's stream keeps about the proxy's agent.
 type agentLink struct {
-	expected  bool
-	stream    atomic.Pointer[stream] // nil while the agent is disconnected; replaced under the server's mu
-	addedSeq  atomic.Uint64          // the agent has all credentials up to this fleet seq
-	ackedSeq  atomic.Uint64          // like addedSeq, but the agent has also applied the deletions
-	routesSeq atomic.Uint64          // Envoy has all routes up to this fleet seq
+	expected            bool
+	stream              atomic.Pointer[stream] // nil while the agent is disconnected; replaced under the server's mu
+	credentialsAddedSeq atomic.Uint64          // the agent has all credentials up to this fleet seq
+	ackedSeq            atomic.Uint64          // like credentialsAddedSeq, but the agent has also applied the deletions
+	routesSeq           atomic.Uint64          // Envoy has all routes up to this fleet seq
 
 	queries atomic.Pointer[queryQueue] // nil if the agent accepts no queries
 
-	// The remaining fields hold the state as of the last plan.
+	// The remaining fields hold the state as of the last call to planAgent.
 	lags             bool      // the agent has not acknowledged some change
 	lacksCredentials bool      // the agent may be missing credentials, and not only a deletion
-	floor            uint64    // while the agent lags, the highest index that it can be up to date with
+	floor            uint64    // while the agent lags, the highest log index that it can be up to date with
 	lagSince         time.Time // when the agent began to lag, or was first able to catch up
-	wasHeld          bool      // this replica was behind, so it sent the agent no changes
-	isLost           bool      // the agent has not reconnected, so the proxy was sent to another replica
+	// this replica's resources may have been outdated, so it sent the agent no changes
+	replicaWasBehind bool
+	isLost           bool // the agent has not reconnected, so the proxy was sent to another replica
 }
 
 func hasAgent(g grpc.ServerStream) bool {
@@ -57,8 +59,8 @@ type sds struct {
 	server *Server
 }
 
-// deltaSecrets returns the SDS service description with only the DeltaSecrets method. One of the other methods would
-// read a request from an unauthenticated client.
+// deltaSecrets returns the SDS service description with only the DeltaSecrets method. The other methods are omitted,
+// because gRPC would read the request of the unary one before the client is authenticated.
 func deltaSecrets() *grpc.ServiceDesc {
 	out := secretv3.SecretDiscoveryService_ServiceDesc
 	out.Methods, out.Streams = nil, slices.DeleteFunc(slices.Clone(out.Streams),
@@ -103,7 +105,8 @@ func (s *stream) dismissAgent() {
 	}
 }
 
-// reportToProxy passes an agent's progress to its proxy's stream. An agent's stream calls it instead of report.
+// reportToProxy records which credentials an agent has acknowledged, and wakes its proxy's stream if there is progress.
+// An agent's stream calls this method instead of stream.report.
 func (s *stream) reportToProxy() {
 	sub, link := &s.types[resource.Secret], &s.agentOf.agent
 	deleted := s.additive() || sub.late.empty() && len(sub.stray.names) == 0
@@ -113,7 +116,7 @@ func (s *stream) reportToProxy() {
 	if !sub.started || !sub.idle() || len(sub.rejected) > 0 {
 		return
 	}
-	moved := link.addedSeq.Swap(sub.sent) < sub.sent
+	moved := link.credentialsAddedSeq.Swap(sub.sent) < sub.sent
 	if deleted && sub.sent > link.ackedSeq.Load() {
 		link.ackedSeq.Store(sub.sent)
 		moved = true
@@ -135,9 +138,9 @@ func (s *stream) reportToAgent() {
 	}
 }
 
-// mayDelete reports whether a deletion of credentials at seq may be sent to an agent. The agent keeps the credentials
-// until Envoy has the routes that no longer use them. It waits only briefly, because the deletion may be a revocation,
-// and the routes may be delayed.
+// mayDelete reports whether a deletion of credentials, made at the fleet's sequence number seq, may be sent to an
+// agent. The deletion waits until Envoy has the routes that no longer use those credentials. It waits at most
+// Config.GateTimeout, because it may be a revocation, which delayed routes must not hold up.
 func (s *stream) mayDelete(seq uint64, now time.Time) bool {
 	if s.deleting.IsZero() {
 		s.deleting = now
@@ -160,10 +163,10 @@ func (s *stream) planAgent(now time.Time) {
 		link.lagSince = time.Time{}
 		return
 	}
-	if link.lagSince.IsZero() || link.wasHeld && !s.behind() {
+	if link.lagSince.IsZero() || link.replicaWasBehind && !s.behind() {
 		link.lagSince = now
 	}
-	link.floor, link.wasHeld, link.lacksCredentials = noFloor, s.behind(), link.addedSeq.Load() < secrets.credentials
+	link.floor, link.replicaWasBehind, link.lacksCredentials = noFloor, s.behind(), link.credentialsAddedSeq.Load() < secrets.credentials
 	if acked == 0 || !secrets.since(acked, func(c change) {
 		if resource.IsCredentials(secrets.items[c.id].name) {
 			link.floor = min(link.floor, c.floor)
@@ -173,30 +176,30 @@ func (s *stream) planAgent(now time.Time) {
 	}
 	if agent := link.stream.Load(); agent != nil {
 		agent.notify()
-	} else if link.addedSeq.Load() > 0 && !link.isLost {
-		s.referIfAgentLost(now)
+	} else if link.credentialsAddedSeq.Load() > 0 && !link.isLost {
+		s.handOverIfAgentLost(now)
 	}
 }
 
-// referIfAgentLost sends a proxy to another replica if its agent has disconnected from this replica and is missing a
+// handOverIfAgentLost sends a proxy to another replica if its agent has disconnected from this replica and is missing a
 // change. The agent may be unable to reconnect, for example because of an expired certificate, while the proxy's open
-// connection keeps working. And no other replica accepts the agent until the proxy moves. A stream that the agent never
-// joined is not ended, so a stopped agent moves its proxy at most once.
-func (s *stream) referIfAgentLost(now time.Time) {
+// connection keeps working. No other replica accepts the agent until the proxy moves there. The caller skips proxies
+// whose agent never connected during this stream, so an agent that has stopped moves its proxy at most once.
+func (s *stream) handOverIfAgentLost(now time.Time) {
 	if end := s.agent.lagSince.Add(s.srv.cfg.GateTimeout); now.Before(end) {
 		s.wakeAt(end)
 	} else if !s.srv.cfg.Stays(s.id) {
 		s.agent.isLost = true
-		s.end(s.srv.refer(s.grpc.Context(), s.id, Referral{Reason: "the agent beside Envoy has lost this one"}))
+		s.end(s.srv.referToOtherReplica(s.grpc.Context(), s.id, Referral{Reason: "the agent beside Envoy has lost this one"}))
 	}
 }
 
 // agentTimeoutFactor is how long a starting proxy waits for its agent, as a multiple of Config.GateTimeout.
 const agentTimeoutFactor = 5
 
-// awaitsAgent reports whether a resource must wait until the agent has its credentials. Routes wait, because their
-// requests would fail if this replica stopped before it had sent the credentials. The first listeners also wait,
-// because a proxy becomes ready as soon as it has them.
+// awaitsAgent reports whether resources of type t must wait until the proxy's agent has the credentials that it lacks.
+// Routes wait, because their requests would fail if this replica stopped after sending the routes but before sending
+// the credentials. The first listeners also wait, because a proxy becomes ready as soon as it has them.
 func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 	var patience time.Duration
 	switch {
@@ -206,7 +209,7 @@ func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 		return true
 	case t == resource.Route && s.srv.cfg.Gate:
 		patience = s.srv.cfg.GateTimeout
-	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.addedSeq.Load() == 0:
+	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.credentialsAddedSeq.Load() == 0:
 		patience = agentTimeoutFactor * s.srv.cfg.GateTimeout
 	}
 	end := s.agent.lagSince.Add(patience)

@@ -12,13 +12,14 @@ import (
 //go:embed asker.lua
 var forwardAuthScript string
 
-// forwardAuthFilter is the name of the Lua filter. It must differ from the filter names in an authorization server's
-// cluster, because a route that disables this filter would disable such a filter too.
-const forwardAuthFilter = "fleetgate.asker"
+// forwardAuthFilterName is the name of the forward-auth listener's Lua filter. Relay routes disable the filter by name,
+// which would also disable any upstream filter of the same name in an authorization server's cluster. So no such filter
+// may have this name.
+const forwardAuthFilterName = "fleetgate.asker"
 
 func askerListener() object {
 	filters := []any{
-		object{"name": forwardAuthFilter, "typed_config": object{
+		object{"name": forwardAuthFilterName, "typed_config": object{
 			"@type":               extensionTypePrefix + "filters.http.lua.v3.Lua",
 			"default_source_code": object{"inline_string": forwardAuthScript}}},
 		object{"name": "envoy.filters.http.router", "typed_config": object{
@@ -45,13 +46,13 @@ func relayRoute(value string, removed ...any) object {
 		"route": object{"cluster_header": resource.AskerServer,
 			"timeout": fmt.Sprintf("%.0fs", resource.AskerTimeout.Seconds())},
 		"request_headers_to_remove": append(removed, resource.AskerCluster, resource.AskerServer),
-		"typed_per_filter_config":   object{forwardAuthFilter: object{"@type": typeFilterConfig, "disabled": true}},
+		"typed_per_filter_config":   object{forwardAuthFilterName: object{"@type": filterConfigTypeURL, "disabled": true}},
 	}
 }
 
-// hideAddressesFilter returns a network filter that hides the addresses of an internal connection from the PROXY
-// protocol, because they are not IP addresses. An authorization server then receives the same PROXY header as when a
-// filter calls it directly.
+// hideAddressesFilter returns a network filter that keeps the addresses of an internal connection out of the PROXY
+// protocol header, because they are not IP addresses. An authorization server then receives the same PROXY header
+// through this listener as when an ext_authz filter calls the server directly.
 func hideAddressesFilter() object {
 	return object{"name": "envoy.filters.network.set_filter_state", "typed_config": object{
 		"@type": extensionTypePrefix + "filters.network.set_filter_state.v3.Config",

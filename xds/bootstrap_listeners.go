@@ -10,9 +10,9 @@ type internalProtocol struct {
 }
 
 var (
-	// multiplexed uses HTTP/2, so one connection serves a whole worker, and no value can break out of its header. Use
-	// it only for a listener that responds immediately: Envoy closes a connection on which many streams are reset
-	// before their response.
+	// multiplexed uses HTTP/2, so one connection serves a whole worker thread, and a header value cannot inject further
+	// headers. Use it only for a listener that responds immediately: Envoy closes a connection on which many streams
+	// are reset before their response.
 	multiplexed = internalProtocol{"HTTP2", "http2_protocol_options",
 		object{"override_stream_error_on_invalid_http_message": true,
 			// Each client that disconnects may reset a stream, and by default 1,000 resets close the connection.
@@ -40,8 +40,8 @@ func ownCluster(name string, c internalProtocol) object {
 	}
 }
 
-// internalListener returns an internal listener that receives requests from the filters of other listeners. The filters
-// in network run before its connection manager.
+// internalListener returns an internal listener that receives requests from the filters of other listeners. filters are
+// its HTTP filters. The optional network filters run before its connection manager.
 func internalListener(name string, c internalProtocol, filters, routes []any, network ...any) object {
 	manager := object{
 		"@type":       extensionTypePrefix + "filters.network.http_connection_manager.v3.HttpConnectionManager",

@@ -9,9 +9,10 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// The agent, which restarts Envoy, writes the crash history into the next bootstrap as a header of the xDS stream. So
-// the history reaches a replica even if Envoy crashes again on its first response, and every new leader learns it from
-// the proxy reports.
+// The agent, which restarts Envoy after a crash, writes the crash history into the next bootstrap, as a gRPC header of
+// the xDS stream. Envoy sends that header when it connects, so the history reaches a replica even if the first xDS
+// response crashes Envoy again. Every new Raft leader learns the history from the replicas' reports about their
+// proxies.
 
 // crashesHeader holds Crashes as base64-encoded JSON. A proxy that lies in this header falsifies only its own report.
 const crashesHeader = "fleetgate-crashes"
@@ -50,7 +51,8 @@ func (c *Crashes) Since(t time.Time) (n int) {
 	return n
 }
 
-// Valid reports whether c is not nil, and Last has at least one entry and at most Total and KeptCrashes entries.
+// Valid reports whether c is not nil, and c.Last is not empty and has no more entries than either c.Total or
+// KeptCrashes.
 func (c *Crashes) Valid() bool {
 	return c != nil && len(c.Last) > 0 && len(c.Last) <= min(c.Total, KeptCrashes)
 }

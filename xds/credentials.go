@@ -10,7 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Credentials describes the certificates of one stream's proxy.
+// Credentials describes the certificates of one connected proxy: who it is, which CA issued its client certificate, and
+// whether its secrets are current.
 type Credentials struct {
 	Identity
 	Authority    *x509.Certificate // the CA that verified the proxy's certificate; nil without a certificate
@@ -22,7 +23,7 @@ func (s *Server) Credentials() (out []Credentials) {
 	s.eachStream(func(st *stream) {
 		secrets := &st.fleet.tables[resource.Secret]
 		c := Credentials{Identity: st.id,
-			SecretsAcked: secrets.live == 0 || st.secretsAcked.Load() >= secrets.lastChange()}
+			SecretsAcked: secrets.live == 0 || st.secretsAcked.Load() >= secrets.lastChangeSeq()}
 		if p, ok := peer.FromContext(st.grpc.Context()); ok {
 			c.Authority = authorityOf(p.AuthInfo)
 		}
@@ -31,16 +32,16 @@ func (s *Server) Credentials() (out []Credentials) {
 	return out
 }
 
-// lastChange returns the seq of the table's last change.
-func (t *table) lastChange() uint64 {
+// lastChangeSeq returns the seq of the table's last change.
+func (t *table) lastChangeSeq() uint64 {
 	if len(t.log) == 0 {
 		return t.logFrom
 	}
 	return t.log[len(t.log)-1].seq
 }
 
-// noteSecrets records the fleet seq up to which the client has accepted all secrets. Report.Acked does not show this,
-// because certificates can be replaced without a new index.
+// noteSecrets records the fleet's sequence number up to which the client has accepted all secrets. The log index in
+// Report.Acked does not show this, because certificates can be replaced without a new log entry.
 func (s *stream) noteSecrets() {
 	var seq uint64
 	switch sub := &s.types[resource.Secret]; {

@@ -16,35 +16,37 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Tenants' filter chains refer to their connection managers by name, and a proxy requests each one over ECDS as a
+// Tenants' filter chains refer to their HTTP connection managers by name, and a proxy requests each one over ECDS as a
 // resource.Extension. The proxy is never told that an Extension does not exist, because Envoy would drop the connection
 // manager of connections that are still draining. Envoy unsubscribes once those connections have ended.
 //
-// A chain must wait for its Extension without a timeout. If Envoy 1.40 receives the Extension after the listener is in
-// service, it never requests the routes, or it crashes if the listener has been replaced in the meantime.
+// A filter chain must wait for its Extension without a timeout. If Envoy 1.40 receives the Extension after the listener
+// is in service, it never requests the routes, or it crashes if the listener has been replaced in the meantime.
 //
 // Replicas of earlier releases report every Extension as nonexistent, and during an upgrade a proxy may move between
 // old and new replicas. So a proxy with an older bootstrap, or with listeners from an older replica, gets listeners
-// with inlined Extensions for as long as it runs. The listener versions that a proxy reports show which form it has.
+// with inlined Extensions for as long as it runs. The listener versions that a proxy reports have ecdsVersionPrefix if
+// its Extensions are not inlined.
 
 // DirectoryHeader is the header by which a proxy announces that its bootstrap allows internal listeners and sets
-// resource.DirectoryKey. Only such a proxy is served directories (see resource.IsDirectory), and listeners that refer
-// to Extensions.
+// resource.DirectoryKey. Only such a proxy is served the resources for which resource.IsDirectory is true, and
+// listeners that refer to Extensions instead of inlining them.
 const DirectoryHeader = "fleetgate-directory"
 
 // ecdsVersionPrefix is the version prefix of listeners whose Extensions are not inlined.
 const ecdsVersionPrefix = "ecds-"
 
-const connectionManager = "envoy.filters.network.http_connection_manager"
+const connectionManagerFilterName = "envoy.filters.network.http_connection_manager"
 
-func hasDirectories(g grpc.ServerStream) bool {
+func supportsDirectories(g grpc.ServerStream) bool {
 	return len(metadata.ValueFromIncomingContext(g.Context(), DirectoryHeader)) > 0
 }
 
-// chooseExtensions decides whether a client is served directories, and listeners that refer to Extensions. It removes
-// ecdsVersionPrefix from the reported versions, so that they match the fleet's versions.
+// chooseExtensions decides whether a client's listeners refer to Extensions over ECDS or inline them, and whether it is
+// served the resources for which resource.IsDirectory is true. It removes ecdsVersionPrefix from the listener versions
+// that the client has reported, so that they can be compared with the fleet's versions.
 func (s *stream) chooseExtensions(reported []nameVersion) {
-	s.directories = hasDirectories(s.grpc)
+	s.directories = supportsDirectories(s.grpc)
 	s.usesECDS = len(reported) == 0 && s.directories
 	for i, nv := range reported {
 		if version, ok := strings.CutPrefix(nv.version, ecdsVersionPrefix); ok {
@@ -85,25 +87,25 @@ func (f *fleet) inlineExtensions(listener []byte) []byte {
 	return out
 }
 
-// inlineFilter replaces a filter with the Extension that it refers to, and reports whether the Extension exists. If it
-// does not exist, the listener is outdated, and its next version is already due.
+// inlineFilter replaces a filter with the Extension that it refers to, and reports whether the Extension exists. If the
+// Extension does not exist, the listener is outdated, and the listener's next version is already waiting to be sent.
 func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 	f.mu.RLock()
 	it := f.tables[resource.Extension].lookup(filter.Name)
 	f.mu.RUnlock()
 	var extension corev3.TypedExtensionConfig
-	if it == nil || !it.exists() || proto.Unmarshal([]byte(it.message()), &extension) != nil {
+	if it == nil || !it.exists() || proto.Unmarshal([]byte(it.marshalledResource()), &extension) != nil {
 		return false
 	}
-	filter.Name = connectionManager
+	filter.Name = connectionManagerFilterName
 	filter.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: extension.TypedConfig}
 	return true
 }
 
-// globalEntry returns an entry for resource.GlobalExtension whose bytes differ from the last entry that the client
-// received on any stream. Envoy 1.40 ACKs an Extension that equals the one it has just rejected, and the client would
-// then wrongly count as running it.
-func (s *stream) globalEntry(it *item) mem.BufferSlice {
+// globalExtensionEntry returns the encoded resource.GlobalExtension to send to the client. Its bytes always differ from
+// the ones that the client last received, even on an earlier stream. Envoy 1.40 ACKs an Extension that is byte for byte
+// the one it has just rejected, and this replica would then wrongly believe that the client runs it.
+func (s *stream) globalExtensionEntry(it *item) mem.BufferSlice {
 	last := s.lastGlobal
 	s.lastGlobal = it.version
 	if last == "" || last == it.version {

@@ -48,7 +48,7 @@ func tenantsListener(port uint32, inlined bool, tenants ...int) resource.Resourc
 	l := &listenerv3.Listener{Name: "l", Address: address("127.0.0.1", port)}
 	for _, n := range tenants {
 		filter := unpackListener(listenerOf(tenantName(n), "1", tenantName(n), 0)).FilterChains[0].Filters[0]
-		filter.Name = connectionManager
+		filter.Name = connectionManagerFilterName
 		if !inlined {
 			filter = &listenerv3.Filter{Name: tenantName(n), ConfigType: &listenerv3.Filter_ConfigDiscovery{
 				ConfigDiscovery: &corev3.ExtensionConfigSource{ConfigSource: adsSource,

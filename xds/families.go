@@ -12,8 +12,9 @@ import (
 // Only the proxy knows whether its host has IPv6, and without IPv6 in the kernel, Envoy rejects every listener on "::".
 // So a fleet's listeners bind 0.0.0.0, and are converted to dual-stack when they are sent to a proxy that asks for it.
 //
-// Changing a listener's address drains its connections. So, as with the listener forms in forms.go, a proxy keeps its
-// variant for as long as it runs. The listener versions that it reports show which variant it has.
+// Changing a listener's address drains its connections, so a running proxy never switches between IPv4-only and
+// dual-stack listeners. When it reconnects, the listener versions that it reports show which of the two it has.
+// forms.go uses the same approach.
 
 // Families are the address families of a host. The zero value means that they are unknown.
 type Families struct{ IPv4, IPv6 bool }
@@ -33,14 +34,14 @@ const (
 	socketHostField, socketIPv4CompatField                                     = 2, 6
 )
 
-func hasIPv6(g grpc.ServerStream) bool {
+func requestsDualStack(g grpc.ServerStream) bool {
 	return len(metadata.ValueFromIncomingContext(g.Context(), ipv6Header)) > 0
 }
 
 // chooseFamilies decides whether a client is served dual-stack listeners. It removes dualStackVersionPrefix from the
 // reported versions, so that they match the fleet's versions.
 func (s *stream) chooseFamilies(reported []nameVersion) {
-	s.dualStack = len(reported) == 0 && hasIPv6(s.grpc)
+	s.dualStack = len(reported) == 0 && requestsDualStack(s.grpc)
 	for i, nv := range reported {
 		if version, ok := strings.CutPrefix(nv.version, dualStackVersionPrefix); ok {
 			reported[i].version, s.dualStack = version, true

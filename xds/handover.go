@@ -26,12 +26,13 @@ type Referral struct {
 }
 
 const (
-	minStay, maxStay = 8 * time.Second, 5 * time.Minute // bounds of replicaSearch.stayDuration
-	// searchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It is
+	// bounds of how long a returning proxy is served before it must search again
+	minStayDuration, maxStayDuration = 8 * time.Second, 5 * time.Minute
+	// replicaSearchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It is
 	// long enough for Envoy to try six other replicas without success, including timeouts and backoff.
-	searchTimeout = 30 * time.Second
-	// closeDelay gives a stream's final status time to reach the proxy before the connection is closed.
-	closeDelay = 50 * time.Millisecond
+	replicaSearchTimeout = 30 * time.Second
+	// referralCloseDelay gives a stream's final status time to reach the proxy before the connection is closed.
+	referralCloseDelay = 50 * time.Millisecond
 )
 
 // replicaSearch tracks a refused proxy's search for a better replica.
@@ -59,25 +60,25 @@ func (h *handover) shouldRefuse(key proxyKey, r Referral, now time.Time) bool {
 	defer h.mu.Unlock()
 	s := h.searchOf(key)
 	switch {
-	case s.startedAt.IsZero() || now.Sub(s.lastSeen) > searchTimeout:
+	case s.startedAt.IsZero() || now.Sub(s.lastSeen) > replicaSearchTimeout:
 		s.startedAt, s.isRepeat = now, false
 	case s.isRepeat || now.Sub(s.startedAt) >= r.Patience:
 		s.startedAt, s.lastSeen, s.maxPatience = time.Time{}, now, max(s.maxPatience, r.Patience)
-		s.stayDuration = min(max(2*s.stayDuration, minStay), maxStay)
+		s.stayDuration = min(max(2*s.stayDuration, minStayDuration), maxStayDuration)
 		return false
 	}
 	s.lastSeen = now
 	return true
 }
 
-// sendsOn reports whether to end a proxy's existing stream because of referral r, so that the proxy searches for
-// another replica.
-func (h *handover) sendsOn(key proxyKey, r Referral, now time.Time) bool {
+// shouldEndStream reports whether to end a proxy's existing stream because of referral r, so that the proxy searches
+// for another replica. If so, it also records the start of that search.
+func (h *handover) shouldEndStream(key proxyKey, r Referral, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := h.searchOf(key)
 	again := s.stayDuration > 0 && r.Patience <= s.maxPatience
-	if !s.startedAt.IsZero() && now.Sub(s.lastSeen) < searchTimeout || again && now.Sub(s.lastSeen) < s.stayDuration {
+	if !s.startedAt.IsZero() && now.Sub(s.lastSeen) < replicaSearchTimeout || again && now.Sub(s.lastSeen) < s.stayDuration {
 		return false
 	}
 	s.startedAt, s.lastSeen, s.isRepeat = now, now, again
@@ -95,13 +96,13 @@ func (h *handover) searchOf(key proxyKey) *replicaSearch {
 	return h.searches[key]
 }
 
-// update stores the current referral, and deletes the searches that have expired.
+// update stores the current referral, and forgets the searches of proxies that have not been seen for too long.
 func (h *handover) update(r Referral, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.referral = r
 	maps.DeleteFunc(h.searches, func(_ proxyKey, s *replicaSearch) bool {
-		return now.Sub(s.lastSeen) > s.stayDuration+searchTimeout
+		return now.Sub(s.lastSeen) > s.stayDuration+replicaSearchTimeout
 	})
 }
 
@@ -129,8 +130,8 @@ func (s *Server) HandOver(r Referral) {
 	var all []*stream
 	s.eachStream(func(st *stream) { all = append(all, st) })
 	for _, st := range all {
-		if !s.cfg.Stays(st.id) && s.handover.sendsOn(proxyKey{st.id.Fleet(), st.id.Proxy}, r, now) {
-			st.end(s.refer(st.grpc.Context(), st.id, r))
+		if !s.cfg.Stays(st.id) && s.handover.shouldEndStream(proxyKey{st.id.Fleet(), st.id.Proxy}, r, now) {
+			st.end(s.referToOtherReplica(st.grpc.Context(), st.id, r))
 		}
 	}
 }
@@ -149,27 +150,28 @@ func (s *Server) Shed(n int) int {
 	slices.SortFunc(all, func(a, b *stream) int { return a.reporter.start.Compare(b.reporter.start) })
 	all = all[:min(n, len(all))]
 	for _, st := range all {
-		st.end(s.refer(st.grpc.Context(), st.id, Referral{Reason: "this one has more than its share of proxies"}))
+		st.end(s.referToOtherReplica(st.grpc.Context(), st.id, Referral{Reason: "this one has more than its share of proxies"}))
 	}
 	return len(all)
 }
 
-// checkReferral returns the error with which to refuse a new stream, or nil. vetted means that the proxy has already
-// searched for a better replica.
+// checkReferral returns the error with which to refuse a new stream, or nil to accept it. vetted is true if the stream
+// is accepted despite a referral, because the proxy has found no better replica or must stay here. stream.vet then need
+// not check it again.
 func (s *Server) checkReferral(ctx context.Context, id Identity) (vetted bool, err error) {
 	if c := s.connectionOf(ctx, id); c != nil && c.closing.Load() {
 		return false, status.Error(codes.Unavailable, "this connection is being closed: connect to another replica")
 	}
 	r := s.handover.currentReferral()
 	if r.Reason != "" && !s.cfg.Stays(id) && s.handover.shouldRefuse(proxyKey{id.Fleet(), id.Proxy}, r, time.Now()) {
-		return false, s.refer(ctx, id, r)
+		return false, s.referToOtherReplica(ctx, id, r)
 	}
 	return r.Reason != "", nil
 }
 
-// vet decides at a stream's first request whether this replica may serve the proxy. A proxy that reports no versions
-// may have just started, and would accept outdated resources. So it is refused unless this replica is up to date, or
-// the proxy has found no better replica.
+// vet is called at a stream's first request, and returns an error if the proxy should use another replica. A proxy that
+// reports no resource versions may have just started, and would accept outdated resources. So it is refused unless this
+// replica is up to date, or the proxy has found no better replica.
 func (s *stream) vet(r *request) error {
 	s.vetted = true
 	var referral Referral
@@ -180,17 +182,17 @@ func (s *stream) vet(r *request) error {
 	if referral.Reason == "" || s.srv.cfg.Stays(s.id) {
 		s.srv.handover.endSearch(key)
 	} else if s.srv.handover.shouldRefuse(key, referral, time.Now()) {
-		return s.srv.refer(s.grpc.Context(), s.id, referral)
+		return s.srv.referToOtherReplica(s.grpc.Context(), s.id, referral)
 	}
 	return nil
 }
 
-// refer returns the error that sends a proxy to another replica. It also closes the connection shortly afterwards,
+// referToOtherReplica returns the error that sends a proxy to another replica. It also closes the connection shortly afterwards,
 // because behind a load balancer only a new connection can reach another replica.
-func (s *Server) refer(ctx context.Context, id Identity, r Referral) error {
+func (s *Server) referToOtherReplica(ctx context.Context, id Identity, r Referral) error {
 	s.stats.referrals.Add(1)
 	if c := s.connectionOf(ctx, id); c != nil && !c.closing.Swap(true) {
-		time.AfterFunc(closeDelay, func() { _ = c.Close() })
+		time.AfterFunc(referralCloseDelay, func() { _ = c.Close() })
 	}
 	return status.Error(codes.Unavailable, "connect to another replica: "+r.Reason)
 }

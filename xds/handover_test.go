@@ -101,7 +101,7 @@ func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 		for end := now.Add(24 * time.Hour); now.Before(end); now = now.Add(time.Second) {
 			h.update(referral, now)
 			switch pause := time.Duration(r.IntN(10)) * time.Second; {
-			case back.IsZero() && h.sendsOn(key, referral, now):
+			case back.IsZero() && h.shouldEndStream(key, referral, now):
 				back, left = now.Add(pause), now
 				searches++
 			case back.IsZero() || now.Before(back):
@@ -115,7 +115,7 @@ func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 				back, away = time.Time{}, away+now.Sub(left)
 			}
 		}
-		if most := int(24*time.Hour/maxStay) + 7; searches > most || searches < most*9/10 || away > time.Hour/2 {
+		if most := int(24*time.Hour/maxStayDuration) + 7; searches > most || searches < most*9/10 || away > time.Hour/2 {
 			t.Fatalf("seed %d: %d searches, which took %v", seed, searches, away)
 		}
 	}
@@ -124,12 +124,12 @@ func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 func TestSettledProxyLeavesOnceABetterReplicaIsKnown(t *testing.T) {
 	var h handover
 	key, now := proxyKey{"f", "p"}, time.Now()
-	if !h.sendsOn(key, elsewhere, now) || h.shouldRefuse(key, elsewhere, now.Add(5*time.Second)) {
+	if !h.shouldEndStream(key, elsewhere, now) || h.shouldRefuse(key, elsewhere, now.Add(5*time.Second)) {
 		t.Fatal("it did not settle")
 	}
 	now = now.Add(6 * time.Second)
 	certain := Referral{Reason: "others are current", Patience: time.Minute}
-	if h.sendsOn(key, elsewhere, now) || !h.sendsOn(key, certain, now) ||
+	if h.shouldEndStream(key, elsewhere, now) || !h.shouldEndStream(key, certain, now) ||
 		!h.shouldRefuse(key, certain, now.Add(5*time.Second)) {
 		t.Error("a stronger referral must begin a whole search, and only that")
 	}

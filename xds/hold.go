@@ -26,20 +26,20 @@ import (
 
 // Confirmed says which of a fleet's resources are known to be at least as new as any that other replicas have served.
 type Confirmed struct {
-	// Endpoints reports whether the endpoints that consist of the given parts are confirmed. Nil means that no
-	// endpoints are confirmed. The function must not block.
+	// Endpoints reports whether a load assignment, identified by the parts that it is assembled from, is confirmed. Nil
+	// means that no endpoints are confirmed. The function must not block.
 	Endpoints func(resource.Parts) bool
-	// Others means that all other resource types are confirmed, once Config.WaitCaughtUp has succeeded.
+	// Others means that all resource types except endpoints are confirmed, once Config.WaitCaughtUp has succeeded.
 	Others bool
-	// Overdue means that endpoints from Server.Endpoints no longer wait for a confirmation. Endpoints from the log
-	// still wait.
+	// Overdue means that the confirmation has taken too long. Endpoints that Server.Endpoints delivers directly then no
+	// longer wait for it. Endpoints from the Raft log still wait.
 	Overdue bool
 }
 
 // behind reports whether this replica's listeners, routes, clusters and secrets may be older than the client's.
 func (s *stream) behind() bool { return s.ahead || s.doubt != nil && !s.doubt.Others }
 
-// keeps reports whether an item is held back because it may be older than the client's version.
+// keeps reports whether an item must not be sent yet, because it may be older than the version that the client has.
 func (s *stream) keeps(t resource.Type, it *item) bool {
 	if !s.ahead && s.doubt == nil {
 		return false
@@ -65,14 +65,15 @@ func (s *stream) keeps(t resource.Type, it *item) bool {
 	return s.doubt != nil && (s.doubt.Endpoints == nil || !s.doubt.Endpoints(it.parts))
 }
 
-// hold starts checking whether this replica is up to date, for a client that reported versions. unknown means that this
-// replica does not know some of those versions.
+// hold starts background checks that this replica is up to date, for a client that already has resources. Until they
+// succeed, changes that might be older than the client's versions are held back. unknown is true if the client has
+// reported a version that this replica does not know.
 func (s *stream) hold(unknown bool) {
 	cfg := &s.srv.cfg
 	if !s.holding && cfg.WaitCaughtUp != nil {
 		s.holding, s.ahead = true, true
 		s.srv.running.Go(func() {
-			retryCaughtUp(s.grpc.Context(), cfg.WaitCaughtUp, s.fleet.name, cfg.HoldRetry, s.log)
+			retryUntilCaughtUp(s.grpc.Context(), cfg.WaitCaughtUp, s.fleet.name, cfg.HoldRetry, s.log)
 			s.caughtUp.Store(true)
 			s.notify()
 		})
@@ -96,8 +97,8 @@ func (s *stream) hold(unknown bool) {
 	})
 }
 
-// retryCaughtUp calls wait until it succeeds or ctx ends. wait fails while there is no leader.
-func retryCaughtUp(ctx context.Context, wait func(context.Context, string) error, fleet string, retry time.Duration,
+// retryUntilCaughtUp calls wait until it succeeds or ctx ends. wait fails while there is no leader.
+func retryUntilCaughtUp(ctx context.Context, wait func(context.Context, string) error, fleet string, retry time.Duration,
 	log *slog.Logger) {
 	for try := 0; ctx.Err() == nil; try++ {
 		err := wait(ctx, fleet)

@@ -10,16 +10,16 @@ import (
 
 // This file builds the bootstrap's rate limiter listener: see resource.Limiter.
 
-// limiterBuckets is the maximum number of buckets in each class. Beyond that, Envoy evicts the least recently used
-// bucket.
-const limiterBuckets = 50_000
+// maxBucketsPerClass is the maximum number of token buckets in each resource.BucketClass. Beyond that, Envoy evicts the
+// least recently used bucket.
+const maxBucketsPerClass = 50_000
 
 //go:embed limiter.lua
 var hashKeysScript string
 
 const (
 	extensionTypePrefix = "type.googleapis.com/envoy.extensions."
-	typeFilterConfig    = "type.googleapis.com/envoy.config.route.v3.FilterConfig"
+	filterConfigTypeURL = "type.googleapis.com/envoy.config.route.v3.FilterConfig"
 )
 
 func limiterListener(c BootstrapConfig) object {
@@ -40,19 +40,19 @@ func limiterListener(c BootstrapConfig) object {
 	routes = append(routes,
 		object{"direct_response": admit,
 			"match":                   object{"prefix": "", "headers": []any{object{"name": resource.LimiterHashed}}},
-			"typed_per_filter_config": object{lua: object{"@type": typeFilterConfig, "config": object{}}}},
+			"typed_per_filter_config": object{lua: object{"@type": filterConfigTypeURL, "config": object{}}}},
 		object{"direct_response": admit, "match": object{"prefix": ""}})
 	return internalListener(resource.Limiter, multiplexed, filters, routes)
 }
 
-// refusalRoutes returns the routes for requests with the resource.LimiterRefused header. Each route runs only the
-// filter of its class, with an empty bucket, so that the response and the statistics are the same as for any other
-// denied request.
+// refusalRoutes returns the limiter's routes for requests that the Lua fast path has already decided to deny. Their
+// resource.LimiterRefused header names a bucket class. Each route runs only the filter of that class, with an empty
+// bucket, so that the response and the statistics are the same as for any other denied request.
 func refusalRoutes() (routes []any) {
 	for _, class := range resource.BucketClasses() {
 		filters := object{}
 		for _, other := range resource.BucketClasses() {
-			filters[other.String()] = object{"@type": typeFilterConfig, "disabled": true}
+			filters[other.String()] = object{"@type": filterConfigTypeURL, "disabled": true}
 		}
 		filters[class.String()] = localLimitConfig(class, object{"max_tokens": 0, "fill_interval": "86400s"})
 		named := object{"name": resource.LimiterRefused, "string_match": object{"exact": class.String()}}
@@ -74,8 +74,8 @@ func localLimitConfig(class resource.BucketClass, bucket object) object {
 	}
 }
 
-// bucketFilter returns the filter that holds the buckets of one class. A single filter for all classes would charge the
-// longest period first.
+// bucketFilter returns the local rate limit filter that holds the token buckets of one class. Each class has its own
+// filter to control the order of charging: within one filter, Envoy would charge the longest period first.
 func bucketFilter(class resource.BucketClass) object {
 	bucket := func(period time.Duration) object {
 		return object{"max_tokens": resource.LimiterTokens, "tokens_per_fill": resource.LimiterTokens,
@@ -91,12 +91,13 @@ func bucketFilter(class resource.BucketClass) object {
 	config := localLimitConfig(class, bucket(time.Second))
 	config["always_consume_default_token_bucket"] = false
 	config["descriptors"] = []any{object{"entries": []any{object{"key": "key"}}, "token_bucket": bucket(class.Length)}}
-	config["rate_limits"], config["max_dynamic_descriptors"] = charges, limiterBuckets
+	config["rate_limits"], config["max_dynamic_descriptors"] = charges, maxBucketsPerClass
 	return object{"name": class.String(), "typed_config": config}
 }
 
-// limiterStats returns patterns for the statistics to exclude. These statistics would count a client's request or
-// connection twice, or count requests that do not use a class.
+// limiterStats returns patterns for the statistics of the limiter and the forward-auth listener that Envoy should not
+// keep. These statistics would count a client's request or connection twice, or count a request under a bucket class
+// that it does not use.
 func limiterStats() (out []any) {
 	for _, prefix := range []string{"http.", "listener.", "cluster."} {
 		out = append(out, object{"prefix": prefix + resource.Limiter + "."},

@@ -19,7 +19,8 @@ import (
 // that began at another proxy. Envoy's own zone-aware routing does not know about nodes, and works neither with hashing
 // nor with the weights of L4 routes.
 //
-// The version stays the same, because a proxy never changes its node or zone.
+// The adapted assignment keeps the fleet's version string. That is safe because a proxy never changes its node or zone,
+// so one version always means the same bytes for it.
 
 // The headers by which a proxy says where it runs.
 const zoneHeader, nodeHeader = "fleetgate-zone", "fleetgate-node"
@@ -42,8 +43,8 @@ func placeOf(g grpc.ServerStream, header string) string {
 	return printable(values[0][:min(len(values[0]), 253)]) // the maximum length of a node name
 }
 
-// clientHints returns the marshalled hints for this client's node and zone, in order of preference.
-func (s *stream) clientHints() (out []string) {
+// clientTopologyHints returns the marshalled hints for this client's node and zone, in order of preference.
+func (s *stream) clientTopologyHints() (out []string) {
 	if node := metadata.ValueFromIncomingContext(s.grpc.Context(), nodeHeader); len(node) > 0 {
 		out = append(out, string(appendString(nil, mapKeyField, resource.NodeHint(s.id.Cluster, node[0]))))
 	}
@@ -56,14 +57,14 @@ func (s *stream) clientHints() (out []string) {
 // prioritizedEntry returns the encoded entry of a load assignment, with priorities that prefer the endpoints hinted for
 // this client.
 func (s *stream) prioritizedEntry(it *item) mem.BufferSlice {
-	own, message := s.clientHints(), it.message()
+	own, message := s.clientTopologyHints(), it.marshalledResource()
 	if firstHintIn(message, own) == "" {
 		return it.entry
 	}
 	var out []byte
 	eachField(message, func(number protowire.Number, whole, content []byte) {
 		if number == assignmentGroupsField {
-			out = appendGroups(out, string(content), firstHintIn(string(content), own))
+			out = appendPrioritizedGroups(out, string(content), firstHintIn(string(content), own))
 		} else {
 			out = append(out, whole...)
 		}
@@ -79,10 +80,11 @@ func firstHintIn(marshalled string, hints []string) string {
 	return ""
 }
 
-// appendGroups appends a group of endpoints (a LocalityLbEndpoints) to a load assignment. Endpoints without the hint
-// move to a copy of the group with priority 1. Only groups with priority 0 have hints for this client. The groups of
-// other member clusters move down by one priority to make room.
-func appendGroups(out []byte, group, hint string) []byte {
+// appendPrioritizedGroups appends a marshalled LocalityLbEndpoints to a load assignment. If hint is not empty, it
+// splits the group in two: endpoints with the hint keep priority 0, and the others get priority 1. Only groups with
+// priority 0 have hints for this client. Groups with a higher priority number belong to other member clusters, and
+// their number is increased by one to make room.
+func appendPrioritizedGroups(out []byte, group, hint string) []byte {
 	var common, near, far []byte
 	priority := uint64(0)
 	eachField(group, func(number protowire.Number, whole, content []byte) {

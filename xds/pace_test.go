@@ -65,7 +65,7 @@ func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
 // TestPacedListenerHoldsUpOnlyItsDirectory, and the report says so.
 func TestPacedListenerHoldsUpOnlyItsDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := startChained(t, maxBurstChains)
+		s, p := startChained(t, maxBurstFilterChains)
 		directory := resource.DirectoryName("l")
 		put(s, 2, chained(2, 1000), routeOf(directory, "1"))
 		p.expect(resource.Listener, "l")

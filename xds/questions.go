@@ -22,7 +22,7 @@ type agentQuery struct {
 	answers chan<- []byte // buffered; receives nil if the agent gives no answer
 }
 
-// queryQueue holds the pending queries for one agent. While it holds maxQueuedQueries, new queries skip that agent.
+// queryQueue holds the pending queries for one agent. While the queue is full, AskAgents skips that agent.
 type queryQueue chan agentQuery
 
 const maxQueuedQueries = 8

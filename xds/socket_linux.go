@@ -8,19 +8,19 @@ import (
 	"unsafe"
 )
 
-// rawSocket is a TCP connection that makes its system calls without telling the Go scheduler. The calls cannot block,
-// but a write takes long enough for the runtime to assume that it does, and to hand the processor to another thread.
-// That would happen constantly while a change is sent to many proxies. Package net still handles deadlines, Close and
-// waiting.
+// rawSocket is a TCP connection that makes its system calls without telling the Go scheduler. The socket is
+// non-blocking, but a write takes long enough for the runtime to treat an ordinary system call as blocked, and to hand
+// the processor to another thread. That would happen constantly while a change is sent to many proxies. Package net
+// still handles deadlines, Close, and waiting for the socket to become ready.
 type rawSocket struct {
 	net.Conn
 	raw         syscall.RawConn
-	read, write transfer
+	read, write socketTransfer
 }
 
-// transfer is the state of the read or write in progress. It is kept in a field, because a closure would allocate on
+// socketTransfer is the state of the read or write in progress. It is kept in a field, because a closure would allocate on
 // every call.
-type transfer struct {
+type socketTransfer struct {
 	buf       []byte
 	bytesDone int
 	errno     syscall.Errno
@@ -65,12 +65,12 @@ func (s *rawSocket) Write(b []byte) (int, error) {
 	return s.write.finish("write", s.raw.Write(s.write.attempt))
 }
 
-func (t *transfer) tryRead(fd uintptr) (finished bool) {
+func (t *socketTransfer) tryRead(fd uintptr) (finished bool) {
 	t.doSyscall(syscall.SYS_READ, fd)
 	return t.errno != syscall.EAGAIN
 }
 
-func (t *transfer) tryWrite(fd uintptr) (finished bool) {
+func (t *socketTransfer) tryWrite(fd uintptr) (finished bool) {
 	for t.errno = 0; t.errno == 0 && t.bytesDone < len(t.buf); {
 		t.doSyscall(syscall.SYS_WRITE, fd)
 	}
@@ -78,7 +78,7 @@ func (t *transfer) tryWrite(fd uintptr) (finished bool) {
 }
 
 // doSyscall reads or writes the rest of the buffer, which must not be empty.
-func (t *transfer) doSyscall(number, fd uintptr) {
+func (t *socketTransfer) doSyscall(number, fd uintptr) {
 	rest := t.buf[t.bytesDone:]
 	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
 		var n uintptr
@@ -91,7 +91,7 @@ func (t *transfer) doSyscall(number, fd uintptr) {
 }
 
 // finish returns the result of a transfer, and resets the transfer. err is the error from waiting for the socket.
-func (t *transfer) finish(name string, err error) (int, error) {
+func (t *socketTransfer) finish(name string, err error) (int, error) {
 	if err == nil && t.errno != 0 {
 		err = os.NewSyscallError(name, t.errno)
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// census summarizes the newest items of a table, so that a stream does not have to iterate over them.
+// census records which resources of a table exist, and how many of them refer to each Envoy cluster. It counts only the
+// newest version of each resource, and saves streams from iterating over the table.
 type census struct {
 	existing  bitset
 	refCounts []int32 // number of items that refer to each cluster, by cluster id
@@ -29,7 +30,7 @@ func (c *census) replace(old, it *item) {
 	})
 }
 
-func (c *census) isUsed(cluster uint32) bool {
+func (c *census) isClusterReferenced(cluster uint32) bool {
 	return uint(cluster) < uint(len(c.refCounts)) && c.refCounts[cluster] > 0
 }
 
@@ -44,7 +45,7 @@ func (s *stream) mayUse(cluster uint32, now time.Time) bool {
 			s.wakeAt(s.settled)
 			return true
 		}
-		if len(sub.stray.names) > 0 || sub.removing || s.holdsReference(t, cluster) {
+		if len(sub.stray.names) > 0 || sub.removing || s.holdsReferenceToCluster(t, cluster) {
 			return true
 		}
 		for _, r := range sub.inflight {
@@ -56,11 +57,12 @@ func (s *stream) mayUse(cluster uint32, now time.Time) bool {
 	return false
 }
 
-// holdsReference reports whether a version that the client ACKed last, or reported, may refer to a cluster. The newest
-// versions rarely refer to a deleted cluster, so it is usually enough to check the outdated versions.
-func (s *stream) holdsReference(t resource.Type, cluster uint32) (found bool) {
+// holdsReferenceToCluster reports whether any resource of type t that the client has, in the version that it last ACKed
+// or reported, may refer to an Envoy cluster. The cluster is usually a deleted one, to which the newest versions rarely
+// refer. So it is usually enough to check the resources of which the client has an outdated version.
+func (s *stream) holdsReferenceToCluster(t resource.Type, cluster uint32) (found bool) {
 	sub, table := &s.types[t], s.table(t)
-	if table.isUsed(cluster) {
+	if table.isClusterReferenced(cluster) {
 		for _, it := range sub.held {
 			if s.usesCluster(t, it, cluster) {
 				return true
@@ -84,10 +86,11 @@ func (t *table) isNewest(it *item) bool {
 	return newest.exists() && newest.version == it.version
 }
 
-// usesCluster reports whether the client's version of a resource refers to a cluster. If that version has the same
-// bytes as the newest version, the references of the newest version apply. The references can differ: when a backend
-// must no longer be used, the bytes of its routes still name its cluster, and Envoy answers 500 only once that cluster
-// is removed.
+// usesCluster reports whether the client's version of a resource refers to an Envoy cluster. If that version has the
+// same bytes as the newest version, the newest version's list of references applies.
+//
+// Equal bytes can have different lists. When a backend must no longer be used, its routes drop the reference but still
+// name the cluster. That lets the cluster be removed, and only then does Envoy answer 500.
 func (s *stream) usesCluster(t resource.Type, it *item, cluster uint32) bool {
 	if table := s.table(t); table.isNewest(it) {
 		it = table.items[it.id]
@@ -95,10 +98,12 @@ func (s *stream) usesCluster(t resource.Type, it *item, cluster uint32) bool {
 	return it.uses.has(cluster)
 }
 
-// expectsMore reports whether a client that has listeners has yet to request some of their Extensions or routes. The
-// client requests a listener's secrets together with its Extensions. Resources that are newer than a listener that the
-// client still lacks are ignored. That listener already holds the watermark back, and while tenants are added in a
-// burst, there always is such a listener.
+// expectsMore reports whether a client that has listeners has yet to request some of their Extensions or routes.
+// Secrets need no check, because the client requests them together with the Extensions.
+//
+// If the client still lacks a listener, resources newer than that listener are ignored. The missing listener already
+// keeps the client's acknowledged index from advancing past them. Counting them would stall that index completely
+// during a burst of new tenants, when some listener is always missing.
 func (s *stream) expectsMore() bool {
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()

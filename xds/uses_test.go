@@ -31,7 +31,7 @@ func TestRemovingAClusterLooksOnlyAtOutdatedRoutes(t *testing.T) {
 		p.silent()
 		synctest.Wait()
 		s.eachStream(func(st *stream) {
-			if n := st.types[resource.Route].outdated.count(); n != 1 || st.table(resource.Route).isUsed(0) {
+			if n := st.types[resource.Route].outdated.count(); n != 1 || st.table(resource.Route).isClusterReferenced(0) {
 				t.Errorf("%d routes are looked at, or all of them", n)
 			}
 		})

@@ -14,12 +14,13 @@ type variant struct {
 	usesECDS  bool // the listeners refer to Extensions instead of inlining them (extensions.go)
 }
 
-// listener holds the additional state of an item that is a listener, in any of its forms.
+// listener holds the additional state of an item that is a listener, in any of the forms that forms.go describes.
 type listener struct {
-	chains int // as in resource.Resource
+	filterChains int // the number of filter chains, as in resource.Resource
 
-	mu     sync.Mutex
-	frames map[variant]mem.BufferSlice // each frame is built once, for the first client that needs it
+	mu sync.Mutex
+	// the encoded listener in each variant, built when the first client needs it
+	encodedVariants map[variant]mem.BufferSlice
 }
 
 // newListener returns the listener state for a resource, or nil if the resource is not a listener.
@@ -27,7 +28,7 @@ func newListener(r resource.Resource) *listener {
 	if resource.URLs[r.Type] != resource.URLs[resource.Listener] {
 		return nil
 	}
-	return &listener{chains: r.Chains, frames: map[variant]mem.BufferSlice{}}
+	return &listener{filterChains: r.Chains, encodedVariants: map[variant]mem.BufferSlice{}}
 }
 
 // entry returns the encoded resource to send to this client. The caller must not hold the fleet's lock.
@@ -36,7 +37,7 @@ func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 		return s.prioritizedEntry(it)
 	}
 	if t == resource.Extension && it.name == resource.GlobalExtension {
-		return s.globalEntry(it)
+		return s.globalExtensionEntry(it)
 	}
 	if t != resource.Listener {
 		return it.entry
@@ -44,15 +45,15 @@ func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 	l := it.listener
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.frames[s.variant] == nil {
-		l.frames[s.variant] = s.fleet.buildVariant(it, s.variant)
+	if l.encodedVariants[s.variant] == nil {
+		l.encodedVariants[s.variant] = s.fleet.buildVariant(it, s.variant)
 	}
-	return l.frames[s.variant]
+	return l.encodedVariants[s.variant]
 }
 
 // buildVariant returns the encoded entry for one variant of a listener.
 func (f *fleet) buildVariant(it *item, v variant) mem.BufferSlice {
-	message := it.message()
+	message := it.marshalledResource()
 	r := resource.Resource{Name: it.name, Version: it.version, Bytes: [][]byte{[]byte(message)}}
 	if v.usesECDS {
 		r.Version = ecdsVersionPrefix + r.Version
@@ -68,7 +69,7 @@ func (f *fleet) buildVariant(it *item, v variant) mem.BufferSlice {
 	return frameEntry(resource.Listener, r)
 }
 
-// message returns the marshalled resource, without the Resource and Any messages that wrap it.
-func (i *item) message() string {
+// marshalledResource returns the marshalled resource, without the Resource and Any messages that wrap it.
+func (i *item) marshalledResource() string {
 	return nestedField(string(i.entry.Materialize()), responseResources, resourceBodyField, anyValueField)
 }

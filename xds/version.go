@@ -29,8 +29,8 @@ func versionOf(node string) (version string) {
 	return version
 }
 
-// explained returns the message of a rejection. If the proxy's Envoy is too old, which is then the likely cause, it
-// prepends that fact.
+// explained returns the message of a proxy's rejection (NACK). If the proxy's Envoy is too old, that is the likely
+// cause, so the result begins by saying so.
 func (s *stream) explained(message string) string {
 	if err := resource.CheckEnvoy(s.envoy); err != nil {
 		return err.Error() + ": " + message

@@ -2,16 +2,18 @@
 
 package xds
 
-// A veto keeps a stream's watermark (the index up to which the client has ACKed everything) from stopping at a version
-// that the client rejected. Once a newer version replaces the rejected version, the rejection is no longer reported. A
-// watermark at the rejected version would then imply that the client had accepted it, and make it the fallback version.
+// A veto keeps a stream's watermark (the log index up to which the client has ACKed everything) from stopping at a
+// version that the client rejected. Once a newer version replaces the rejected version, the rejection is no longer
+// reported. A watermark at the rejected version would then imply that the client had accepted it, and make it the
+// version to fall back to. So whenever a rejection ends, the watermark waits until it can jump to the fleet's index at
+// that time.
 type veto struct {
-	begun, ended int    // the stream's total rejections, and how many had ended at the last check
+	begun, ended int    // how many rejections the stream has had, and how many were resolved at the last check
 	untilIndex   uint64 // the watermark does not move until it can reach this index
 }
 
-// isVetoed reports whether the watermark must not advance, although the client has answered everything up to the given
-// index.
+// isVetoed reports whether the stream's watermark must not advance to the log index answered, although the client has
+// responded to everything up to that index. See veto.
 func (s *stream) isVetoed(answered uint64) bool {
 	ended := s.veto.begun
 	for t := range s.types {

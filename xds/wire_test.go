@@ -19,7 +19,7 @@ func TestFramesOfRoutesAndManagersShareLargePieces(t *testing.T) {
 		if len(frame) != 3 || !slices.ContainsFunc(frame, shares) {
 			t.Errorf("the frame has %d buffers, or a copy of the page", len(frame))
 		}
-		if got := (&item{entry: frame}).message(); got != string(slices.Concat(r.Bytes...)) {
+		if got := (&item{entry: frame}).marshalledResource(); got != string(slices.Concat(r.Bytes...)) {
 			t.Errorf("the frame has a message of %d other bytes", len(got))
 		}
 	}

@@ -36,12 +36,12 @@ func Do(log *slog.Logger, what string, f func()) bool {
 }
 
 // The pause before Keep restarts a task doubles with each panic, within these limits.
-const shortestPause, longestPause = time.Second, time.Minute
+const minRestartPause, maxRestartPause = time.Second, time.Minute
 
 // Keep runs task until it returns, and restarts it after each panic unless ctx is done. Each attempt has its own
 // context, which Keep cancels afterwards to stop the goroutines that the attempt left behind.
 func Keep(ctx context.Context, log *slog.Logger, what string, task func(context.Context)) {
-	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+	for pause := minRestartPause; ; pause = min(2*pause, maxRestartPause) {
 		attempt, end := context.WithCancel(ctx)
 		returned := Do(log, what, func() { task(attempt) })
 		end()

@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// Current returns the last time at which the edge replica's copy was known to be up to date with the group. That time
-// survives a restart. Current returns the zero time if it is unknown.
+// Current returns the last time at which this edge replica's local records were known to be up to date with the group.
+// That time survives a restart. Current returns the zero time if it is unknown.
 func (f *Follower) Current() time.Time {
 	if at := f.current.Load(); at != nil {
 		return *at
@@ -36,8 +36,9 @@ func (f *Follower) age() time.Duration {
 	return time.Since(f.Current())
 }
 
-// markCurrent records that the copy is up to date with the feeding replica, whose own state has the given age. It
-// writes the Stamp file at most twice per heartbeatInterval.
+// markCurrent records that the local records match those of the group replica that sends them. age is how far that
+// replica may itself lag behind the group. markCurrent saves the resulting time in the Stamp file at most twice per
+// heartbeatInterval.
 func (f *Follower) markCurrent(age time.Duration) {
 	now := time.Now()
 	at := now.Add(-max(age, 0))

@@ -9,14 +9,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// globals tracks, for one edge replica, the records that belong to no member cluster. The edge replica receives only
-// the versions of global policies that are in force in its own cluster, and learns nothing about other versions.
+// globals tracks the rollouts of global policies, which belong to no member cluster, on behalf of one edge replica. The
+// edge replica receives only the policy versions that are in force in its own cluster, and learns nothing about other
+// versions.
 type globals struct {
-	cluster  string
-	labels   map[string]string
-	rollouts map[store.Key]store.Change
-	sent     map[store.Key]bool // the rollouts that the edge replica has
-	dirty    map[store.Key]bool
+	cluster       string
+	clusterLabels map[string]string
+	rollouts      map[store.Key]store.Change
+	sent          map[store.Key]bool // the rollouts that the edge replica has
+	dirty         map[store.Key]bool
 }
 
 func newGlobals(cluster string) *globals {
@@ -37,7 +38,7 @@ func (g *globals) note(c store.Change) error {
 		if err := record.UnmarshalWhole(c.Record.Cur.Payload, &own); err != nil {
 			return err
 		}
-		g.labels = own.Labels
+		g.clusterLabels = own.Labels
 		for k := range g.rollouts {
 			g.dirty[k] = true
 		}
@@ -45,7 +46,8 @@ func (g *globals) note(c store.Change) error {
 	return nil
 }
 
-// take returns the changes to send to the edge replica, based on the calls of note since the last take.
+// take returns the rollout changes to send to the edge replica. They cover everything that was recorded since the
+// previous call.
 func (g *globals) take() (out []store.Change, _ error) {
 	defer clear(g.dirty)
 	for _, k := range slices.SortedFunc(maps.Keys(g.dirty), store.Key.Compare) {
@@ -75,7 +77,7 @@ func (g *globals) rolloutForEdge(k store.Key) (store.Change, error) {
 	if err := record.UnmarshalWhole(c.Record.Cur.Payload, &whole); err != nil {
 		return c, err
 	}
-	own := assemble.RolloutWithin(&whole, g.cluster, g.labels)
+	own := assemble.RolloutWithin(&whole, g.cluster, g.clusterLabels)
 	if own == nil {
 		return store.Change{Key: k}, nil
 	}

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 )
 
-// When the group's keys change, the feeding replica sends a key notice, together with a new CA for traffic between
-// clusters. The edge replica answers with a key report in each heartbeat. Notices and reports are opaque to this
-// package.
+// When the group's keys change, the group replica that feeds an edge replica sends it a message about the change (a key
+// notice), together with a new CA for traffic between clusters. The edge replica reports the state of its own keys in
+// each heartbeat (a key report). This package does not interpret notices or reports.
 
 // KeyReports returns the last key report of each edge replica that this replica feeds, by cluster and pod. The report
 // is nil if the edge replica has not sent one yet.
@@ -36,7 +36,8 @@ func (s *session) noteKeyReport(report []byte) {
 func (s *session) sendKeys() error {
 	notice := []byte{}
 	if s.Keys != nil {
-		notice = s.Keys() // Read the notice first, because the CA must not be older than the notice says.
+		// Read the notice before the CA, so that the CA sent is at least as new as the keys that the notice announces.
+		notice = s.Keys()
 	}
 	if s.keyNotice != nil && bytes.Equal(notice, s.keyNotice) {
 		return nil
@@ -49,7 +50,8 @@ func (s *session) sendKeys() error {
 	return s.send(feedMessage{Traffic: traffic, Keys: notice})
 }
 
-// takeKeys passes the CA and the key notice from sendKeys to the Follower's callbacks.
+// takeKeys runs on the edge replica. It passes the CA and the key notice that sendKeys has sent to the Follower's
+// Traffic and Keys callbacks.
 func (f *Follower) takeKeys(m feedMessage) error {
 	if len(m.Traffic) == 0 {
 		return nil

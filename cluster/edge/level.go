@@ -28,9 +28,9 @@ func (f *Feed) Replicas() []Replica {
 	return out
 }
 
-// readable returns c in a form that is safe to send to the edge replica. If the record needs a higher format level than
-// the edge replica supports, readable returns a deletion. Otherwise the edge replica would serve the record without its
-// unknown fields, or keep an earlier version that lacks those fields.
+// readable returns the change unmodified if the edge replica supports the format level that its record needs, and
+// otherwise returns a deletion of the record. Without the deletion, the edge replica would serve the record minus the
+// fields that it does not know, or keep an earlier version that lacks those fields.
 func (s *session) readable(c store.Change) store.Change {
 	needs := (*store.Record).Needs
 	if s.needs != nil {

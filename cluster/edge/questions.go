@@ -14,8 +14,9 @@ import (
 const (
 	// maxQuestions is the length of the queue of questions for one edge replica. Questions that do not fit are dropped.
 	maxQuestions = 1024
-	// relayTimeout is how long an edge replica waits for its agents. It is below the one second that the group waits.
-	relayTimeout = 750 * time.Millisecond
+	// agentAnswerTimeout is how long an edge replica waits for its agents to answer a question. It is shorter than the
+	// one second for which the group waits for the edge replica.
+	agentAnswerTimeout = 750 * time.Millisecond
 )
 
 // question is a query for the agents of one fleet.
@@ -88,7 +89,7 @@ func (s *session) noteReplies(r *replies) {
 
 // relay passes a question to the agents, and sends their answers to the group.
 func (f *Follower) relay(ctx context.Context, l *link, q question) {
-	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	ctx, cancel := context.WithTimeout(ctx, agentAnswerTimeout)
 	defer cancel()
 	out := replies{ID: q.ID}
 	if f.AskAgents != nil {

@@ -24,21 +24,21 @@ const CopyPath = "/v1/edge/copy"
 type Copy struct {
 	Group string `json:"group"`
 	Index uint64 `json:"index"`
-	Fed   bool   `json:"fed"` // the copy is up to date
+	Fed   bool   `json:"fed"` // the edge replica's records are up to date with the group
 }
 
-// maxCurrentAge is the age below which an edge replica counts as current, so that moving proxies to it is worthwhile.
-// It is well below the age at which a replica sends its proxies away, so replicas that fall behind together keep their
-// proxies.
-const maxCurrentAge = 3 * time.Second
+// maxUpToDateAge is the configuration age below which an edge replica counts as up to date, so that moving proxies to
+// it is worthwhile. It is well below the age at which a replica sends its proxies to other replicas. So if all replicas
+// fall behind together, none counts as up to date by then, and each keeps its proxies.
+const maxUpToDateAge = 3 * time.Second
 
-// Stale returns nil if this edge replica is current. Otherwise it returns the reason why proxies would gain nothing by
-// moving here from another replica that is behind.
+// Stale returns nil if this edge replica is up to date. Otherwise it returns the reason why it is not, and then proxies
+// would gain nothing by moving here from another replica that is behind.
 func (f *Follower) Stale() error {
 	switch {
 	case !f.Connected():
 		return fmt.Errorf("this edge replica gets no changes: %w", ErrAway)
-	case f.age() >= maxCurrentAge:
+	case f.age() >= maxUpToDateAge:
 		return errors.New("this edge replica is not known to serve the newest changes")
 	}
 	return nil
@@ -49,7 +49,7 @@ func (f *Follower) ServeCopy(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(Copy{Group: f.Store.ClusterID(), Index: f.Store.Applied(), Fed: f.Stale() == nil})
 }
 
-// Siblings polls all edge replicas of a cluster, including this one, for the state of their copies.
+// Siblings asks all edge replicas of a cluster, including this one, how up to date their records are.
 type Siblings struct {
 	// Address is the host:port at which the edge replicas issue certificates. The host resolves to all of them. An
 	// empty Address means that there are no edge replicas.

@@ -26,9 +26,9 @@ func isRolledOut(workload Object) bool {
 		isHealthy(workload)
 }
 
-// startTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout keeps
+// podStartTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout keeps
 // waiting for the pod after the timeout.
-const startTimeout = 5 * time.Minute
+const podStartTimeout = 5 * time.Minute
 
 // workloadFailure returns why a workload does not become ready, or "" if its pods may just need more time.
 func workloadFailure(workload Object, have []Object, now time.Time) string {
@@ -59,8 +59,8 @@ func podFailure(pod Object, now time.Time) string {
 		}
 	}
 	if created, err := time.Parse(time.RFC3339, text(pod.metadata()["creationTimestamp"])); err == nil &&
-		now.Sub(created) > startTimeout {
-		return fmt.Sprintf("is not ready after %.0f minutes", startTimeout.Minutes())
+		now.Sub(created) > podStartTimeout {
+		return fmt.Sprintf("is not ready after %.0f minutes", podStartTimeout.Minutes())
 	}
 	return ""
 }

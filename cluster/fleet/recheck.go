@@ -18,8 +18,9 @@ func (p *Provisioner) recheck(id workqueue.ID) {
 	}
 }
 
-// decide calls Decide for a reconciliation, and stores the result for recheck. It deletes the stored decision first, so
-// that a concurrent recheck queues the fleet: the result of this call may be older than the result that recheck gets.
+// decide calls Decide for a reconciliation, and stores the result so that a later Recheck can detect a change. It
+// deletes the stored result first, so that a concurrent Recheck finds none and queues the fleet. That is needed because
+// this call may get an older result from Decide than the concurrent Recheck does.
 func (p *Provisioner) decide(id workqueue.ID) (Gateway, Decision) {
 	p.decided.Delete(id)
 	g, decision := p.Decide(id[0], id[1])

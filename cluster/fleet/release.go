@@ -21,25 +21,26 @@ type Release struct {
 	PullSecrets string `json:"pullSecrets,omitempty"`
 }
 
-// revisions lists the changes to the pod template since the function template was first released, oldest first. Editing
-// that function would replace the Envoys of all clusters at once. Append each change here instead, and never remove an
-// entry.
+// revisions lists the changes to the Envoy pod template since its first release, oldest first. The function named
+// template builds the original and must not be edited, because an edit would replace the Envoys of all clusters at
+// once. Append each change here instead, and never remove an entry.
 //
 // A revision must not add a flag to `proxy run`, because an EnvoyFleet may set an older image, which exits on an
 // unknown flag. Pass new settings in environment variables instead.
 var revisions = []func(*corev1.PodTemplateSpec, Gateway){adaptToPlatforms, addLocationEnv, nameMetricsPort}
 
-// annotationRollout is the workload annotation that holds the fleet's rollout state (a mark) as JSON. It is not in the
-// pod template, so changing it does not restart pods.
+// annotationRollout is the workload annotation that holds the fleet's rollout state as JSON. It is not in the pod
+// template, so changing it does not restart pods.
 const annotationRollout = "fleetgate.io/rollout"
 
-// mark is the rollout state of one fleet. It is stored only on the fleet's workload, so any replica that becomes the
-// cluster's writer can read it.
+// mark is the rollout state of one fleet. It is stored only on the fleet's workload, where it can be read by whichever
+// replica is next chosen to write to that cluster.
 type mark struct {
 	Release
-	// Previous is the release to which the fleet may roll back without waiting for its turn.
+	// Previous is the release to which the fleet may roll back at once, without waiting for other fleets.
 	Previous Release `json:"previous,omitzero"`
-	// Awaited means that the fleet was healthy before it got Release, and has not become healthy again.
+	// Awaited means that the rollout waits for this fleet: it was healthy before it got Release, and has not become
+	// healthy again.
 	Awaited bool `json:"awaited,omitempty"`
 }
 
@@ -62,10 +63,10 @@ func CheckPullSecrets(names []string) error {
 	return nil
 }
 
-// markOf returns the rollout state in a workload's annotation. A workload without the annotation predates revisions. If
-// the pod template also has the annotation, an earlier release copied it from spec.infrastructure, so markOf does not
-// trust it.
-func markOf(workload Object) (m mark) {
+// rolloutStateOf returns the rollout state in a workload's annotation. A workload without the annotation predates
+// revisions, and gets revision 0 with its present image. The same applies if the pod template also has the annotation:
+// an earlier Fleetgate version then copied it from the Gateway's spec.infrastructure, which users control.
+func rolloutStateOf(workload Object) (m mark) {
 	pod := Object(at(workload, "spec", "template"))
 	if pod.annotation(annotationRollout) != "" ||
 		json.Unmarshal([]byte(workload.annotation(annotationRollout)), &m) != nil || m.Revision < 0 {
@@ -82,7 +83,7 @@ func (m mark) lastReadyRelease() Release {
 	return m.Release
 }
 
-// afterUpdate returns the mark that a fleet has after the rollout updates it to target.
+// afterUpdate returns the rollout state that a fleet has after the rollout updates it to target.
 func (m mark) afterUpdate(target Release, workload Object) mark {
 	switch target {
 	case m.Release:

@@ -14,8 +14,8 @@ import (
 
 // Defaults for a fleet behind a load balancer, whose health checks take tens of seconds to notice a change.
 const (
-	loadBalancerDelay    = 30 * time.Second
-	loadBalancerMinReady = int32(10)
+	loadBalancerDrainDelay      = 30 * time.Second
+	loadBalancerMinReadySeconds = int32(10)
 )
 
 // adaptToPlatforms is the first revision. It adapts the pods to OpenShift, to bare metal and to load balancers.
@@ -29,8 +29,8 @@ func adaptToPlatforms(pod *corev1.PodTemplateSpec, g Gateway) {
 	}
 	if g.wantsLoadBalancer() && value(g.Parameters.Drain, v1alpha1.Drain{}).Delay == nil {
 		args := pod.Spec.Containers[0].Args
-		args[slices.Index(args, delayFlag(defaultDelay))] = delayFlag(loadBalancerDelay)
-		*pod.Spec.TerminationGracePeriodSeconds += int64((loadBalancerDelay - defaultDelay) / time.Second)
+		args[slices.Index(args, delayFlag(defaultDelay))] = delayFlag(loadBalancerDrainDelay)
+		*pod.Spec.TerminationGracePeriodSeconds += int64((loadBalancerDrainDelay - defaultDelay) / time.Second)
 	}
 }
 
@@ -75,7 +75,7 @@ func (g Gateway) wantsLoadBalancer() bool {
 // minReady returns the minReadySeconds of a fleet's workload.
 func (r Release) minReady(g Gateway) int32 {
 	if g.wantsLoadBalancer() && r.Revision > 0 {
-		return value(g.Parameters.MinReadySeconds, loadBalancerMinReady)
+		return value(g.Parameters.MinReadySeconds, loadBalancerMinReadySeconds)
 	}
 	return value(g.Parameters.MinReadySeconds, 0)
 }

@@ -32,8 +32,9 @@ type Phase string
 const (
 	Rolling Phase = "Rolling" // a fleet is being updated
 	Stopped Phase = "Stopped" // the updated fleet does not become ready, or an Envoy with the new image has crashed
-	Waiting Phase = "Waiting" // the cluster is next, but waits for the replicas or for an unreadable cluster
-	Queued  Phase = "Queued"  // another cluster is being updated first
+	// the cluster is next, but the replicas differ or have not reported, or a cluster is unreadable
+	Waiting Phase = "Waiting"
+	Queued  Phase = "Queued" // another cluster is being updated first
 	Paused  Phase = "Paused"
 )
 
@@ -77,7 +78,8 @@ func CompareTurns(order []string, a, b string) int {
 	return cmp.Or(cmp.Compare(clusterRank(order, a), clusterRank(order, b)), cmp.Compare(a, b))
 }
 
-// PlanRollout returns the next step for each cluster, keyed by cluster name. If replicasDiffer is set, fleets may roll
+// PlanRollout returns the next step for each cluster, keyed by cluster name. replicasDiffer means that the control
+// plane's replicas do not all run the same release, or have not reported on their proxies yet. Fleets may then roll
 // back, but no fleet is updated.
 func PlanRollout(clusters []Survey, order []string, replicasDiffer bool) map[string]Step {
 	clusters = slices.SortedFunc(slices.Values(clusters), func(a, b Survey) int {
@@ -134,9 +136,9 @@ func requeueCrashed(clusters []Survey) {
 	}
 }
 
-// nextFleet returns the fleet that the rollout works on next, and its cluster. A crashed fleet comes first. Next comes
-// a fleet that is Awaited, regardless of the cluster order. unknown names an unreadable cluster that may have to go
-// first, and is empty if there is none.
+// nextFleet returns the fleet that the rollout works on next, and its cluster. A crashed fleet comes first, then a
+// fleet that was updated and is not healthy again yet (Awaited), both regardless of the cluster order. unknown names a
+// cluster whose fleets cannot be read and may have to be updated first. It is empty if there is none.
 func nextFleet(ordered []Survey) (cluster string, head Pending, unknown string) {
 	for _, c := range ordered {
 		if !c.Paused && slices.ContainsFunc(c.Pending, func(f Pending) bool { return f.Crashed }) {

@@ -22,7 +22,7 @@ type Pending struct {
 	Gateway  [2]string // namespace and name
 	Outdated bool      // the fleet's release differs from the installation's
 	Back     bool      // the update is a rollback to the fleet's previous release
-	Awaited  bool      // the fleet was healthy before its update, and has not become healthy again
+	Awaited  bool      // the rollout waits for the fleet, which was healthy before its update and is not yet again
 	Healthy  bool
 	Crashed  bool    // an Envoy has crashed, and Failure describes the crash
 	Proven   Release // last release with which the fleet was ready
@@ -43,7 +43,7 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 		if decision != Run || workload == nil {
 			continue
 		}
-		m, target := p.currentMark(g, workload), p.Install.target(g)
+		m, target := p.currentRolloutState(g, workload), p.Install.target(g)
 		f := Pending{Gateway: id, Outdated: m.Release != target, Back: m.Release != target && m.Previous == target,
 			Awaited: m.Awaited, Healthy: isHealthy(workload), Proven: m.lastReadyRelease()}
 		if why := p.crashReason(id, m, have); why != "" && !f.Outdated {
@@ -64,16 +64,16 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 	return s
 }
 
-// crashReason describes a pod of the fleet whose Envoy has crashed with the image in m, or returns "" if there is none.
-// A crash counts for as long as the pod exists. An image that an EnvoyFleet sets is not part of a rollout, and is
-// ignored.
+// crashReason describes a pod of the fleet whose Envoy has crashed while running the image of the fleet's release, or
+// returns "" if there is none. A crash counts for as long as the pod exists. An image that an EnvoyFleet sets is not
+// part of a rollout, and is ignored.
 func (p *Provisioner) crashReason(id [2]string, m mark, have []Object) (why string) {
 	for _, o := range have {
 		if p.LastCrash == nil || o.Kind() != kindPod || o.deleting() || m.Image == "" || imageOf(o) != m.Image {
 			continue
 		}
 		if how := p.LastCrash(id[0], id[1], o.uid()); how != "" {
-			why = max(why, "the Envoy of pod "+o.Name()+" "+how) // max picks the same pod each time.
+			why = max(why, "the Envoy of pod "+o.Name()+" "+how) // If several pods crashed, max gives a stable result.
 		}
 	}
 	return why
@@ -87,14 +87,14 @@ func (p *Provisioner) Grant(t Turn) {
 	}
 }
 
-// currentMark returns the rollout state that a fleet keeps until the rollout updates it. workload is nil for a new
+// currentRolloutState returns the rollout state that a fleet keeps until the rollout updates it. workload is nil for a new
 // fleet.
-func (p *Provisioner) currentMark(g Gateway, workload Object) mark {
+func (p *Provisioner) currentRolloutState(g Gateway, workload Object) mark {
 	start := cmp.Or(p.turn.Load().Start, p.Install.target(Gateway{}))
 	start.Revision = min(start.Revision, len(revisions))
 	m := mark{Release: start}
 	if workload != nil {
-		m = markOf(workload)
+		m = rolloutStateOf(workload)
 		m.Awaited = m.Awaited && !isRolledOut(workload)
 	}
 	if g.Parameters.Image != nil {
@@ -105,13 +105,14 @@ func (p *Provisioner) currentMark(g Gateway, workload Object) mark {
 	return m
 }
 
-// mark returns the rollout state with which to render a fleet. It has the new release if the fleet's turn has come.
+// mark returns the rollout state with which to render a fleet. The state has the installation's release if the rollout
+// now allows this fleet to be updated.
 func (p *Provisioner) mark(g Gateway, have []Object) mark {
 	workload, target := workloadOf(g, have), p.Install.target(g)
 	if p.Rollout == nil {
 		return mark{Release: target}
 	}
-	m := p.currentMark(g, workload)
+	m := p.currentRolloutState(g, workload)
 	if p.turn.Load().Fleets[[2]string{g.Namespace, g.Name}] {
 		m = m.afterUpdate(target, workload)
 	}

@@ -13,11 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// reportPrefix starts each message that quotes a Kubernetes condition or event about one of a fleet's objects.
-const reportPrefix = "Kubernetes reports for "
+// kubernetesReportPrefix starts each message that quotes a Kubernetes condition or event about one of a fleet's objects.
+const kubernetesReportPrefix = "Kubernetes reports for "
 
-// addTrouble records in r why the fleet's pods or load balancers do not come up. While the Gateway has no address, a
-// load balancer's problem goes into r.Refused instead of r.Problem.
+// addTrouble records in the State why the fleet's pods or load balancers do not come up. While the Gateway has no
+// address, a load balancer's problem goes into Refused instead of Problem.
 func (r *State) addTrouble(want, have []Object) {
 	pods := ""
 	if len(r.Proxies) == 0 {
@@ -32,7 +32,7 @@ func (r *State) addTrouble(want, have []Object) {
 		case len(r.Addresses) == 0 && why != "":
 			r.Refused = append(r.Refused, why)
 		case len(r.Addresses) > 0 && len(ingress(service)) == 0:
-			r.Problem = cmp.Or(r.Problem, why, reportPrefix+"Service "+service.Name()+": it has no address yet")
+			r.Problem = cmp.Or(r.Problem, why, kubernetesReportPrefix+"Service "+service.Name()+": it has no address yet")
 		default:
 			r.Problem = cmp.Or(r.Problem, why)
 		}
@@ -53,7 +53,7 @@ func podsProblem(have []Object) string {
 				cause = lastEvent(o, have, func(e Object) bool { return e["reason"] == "FailedCreate" })
 			}
 		case o.Kind() == kindPod:
-			cause = podProblem(o)
+			cause = podFailureCause(o)
 		}
 		if cause != nil {
 			return formatReport(o, cause)
@@ -62,7 +62,7 @@ func podsProblem(have []Object) string {
 	return ""
 }
 
-func podProblem(pod Object) map[string]any {
+func podFailureCause(pod Object) map[string]any {
 	status := at(pod, "status")
 	for _, c := range slices.Concat(items(status["initContainerStatuses"]), items(status["containerStatuses"])) {
 		if waiting := at(c, "state", "waiting"); cannotStart(text(waiting["reason"])) {
@@ -77,8 +77,8 @@ func cannotStart(reason string) bool {
 	return reason != "" && reason != "ContainerCreating" && reason != "PodInitializing"
 }
 
-// loadBalancerSyncReasons are the event reasons with which controllers report the result of updating a load balancer.
-// For any other warning about a Service, no later event says that the cause is gone.
+// loadBalancerSyncReasons are the event reasons with which controllers report that updating a load balancer failed or
+// succeeded. Only these count once a Service has an address, because no later event would clear any other warning.
 var loadBalancerSyncReasons = []string{
 	"SyncLoadBalancerFailed", "EnsuredLoadBalancer", // k8s.io/cloud-provider
 	"FailedBuildModel", "FailedDeployModel", "SuccessfullyReconciled", // AWS Load Balancer Controller
@@ -145,7 +145,7 @@ func compareEvents(a, b Object) int {
 	return cmp.Or(happened(a).Compare(happened(b)), cmp.Compare(written(a), written(b)))
 }
 
-// maxReportLength limits the characters that formatReport quotes, because the group stores the result.
+// maxReportLength limits the characters that formatReport quotes, because the result goes into the replicated store.
 const maxReportLength = 1000
 
 // formatReport returns the reason and message of a condition, an event or a container state as one printable line.
@@ -153,5 +153,5 @@ func formatReport(about Object, cause map[string]any) string {
 	words := strings.FieldsFunc(text(cause["reason"])+": "+text(cause["message"]),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	line := []rune(strings.TrimSuffix(strings.Join(words, " "), ":"))
-	return reportPrefix + about.Kind() + " " + about.Name() + ": " + string(line[:min(len(line), maxReportLength)])
+	return kubernetesReportPrefix + about.Kind() + " " + about.Name() + ": " + string(line[:min(len(line), maxReportLength)])
 }

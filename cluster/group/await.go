@@ -30,7 +30,8 @@ var ErrAlone = errors.New("there is no other replica to fetch the state from: st
 // requested a recovery. The next start must call SetAside.
 //
 // While it waits, the replica tells its peers which parts of its state are still usable. If no part is usable and there
-// is no other voter to fetch a state from, AwaitReplacement returns an error that wraps reason and ErrAlone.
+// is no other voter to fetch a state from, AwaitReplacement returns an error that wraps both the reason argument and
+// ErrAlone.
 func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -107,9 +108,9 @@ func (c Config) describeDamaged(d *directory) hello {
 	return h
 }
 
-// serveHellos opens the peer port of a damaged replica and answers only hello calls, initially with first. Calling tell
-// replaces the answer. A replica that does not know its group does not listen, because new replicas would mistake it
-// for another new replica and bootstrap a second group.
+// serveHellos opens the peer port of a damaged replica and answers only hello calls. The argument is the initial
+// answer, and the returned function tell replaces it. A replica that does not know its group does not listen, because
+// new replicas would mistake it for another new replica and bootstrap a second group.
 func (c Config) serveHellos(first hello) (tell func(hello), stop func()) {
 	var answer atomic.Pointer[hello]
 	tell = func(h hello) { answer.Store(&h) }
@@ -134,8 +135,8 @@ func (c Config) serveHellos(first hello) (tell func(hello), stop func()) {
 	}
 }
 
-// withAssumedVoters returns self with the configured peers as its voters. If an answer lists the real voters, it
-// returns self unchanged.
+// withAssumedVoters returns this replica's hello with the configured peers filled in as the voters. If a peer's answer
+// lists the real voters, it returns the hello unchanged.
 func withAssumedVoters(self hello, peers []string, answers []hello) hello {
 	if slices.ContainsFunc(answers, func(h hello) bool { return len(h.Voters) > 0 }) {
 		return self

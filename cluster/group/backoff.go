@@ -10,7 +10,7 @@ import (
 // doublings is the maximum number of times that the heartbeat timeout doubles.
 const doublings = 3
 
-// backoffTTL is how long an observed delay affects the timeout.
+// backoffTTL is how long a late answer keeps the heartbeat timeout raised.
 const backoffTTL = 2 * time.Minute
 
 // backoff computes the heartbeat timeout: how long a replica may be silent before its peers act without it.
@@ -24,12 +24,13 @@ type backoff struct {
 
 	mu                           sync.Mutex
 	lastDelayAt, previousDelayAt time.Time // when the last two delays ended
-	// when each doubling expires, for this replica and for its peers
-	localUntil, remoteUntil [doublings]time.Time
-	peerTimeouts            map[raft.ServerID]time.Duration // the timeouts that peers have reported
+	// when each doubling of the timeout expires, as needed by this replica (local) and by its peers (remote)
+	localDoublingExpiry, remoteDoublingExpiry [doublings]time.Time
+	peerTimeouts                              map[raft.ServerID]time.Duration // the timeouts that peers have reported
 }
 
-// backoffRequest holds, for each doubling of the timeout, how much longer a replica needs that doubling.
+// backoffRequest holds, for each doubling of the heartbeat timeout, the time for which a replica still wants that
+// doubling to stay in force.
 type backoffRequest [doublings]time.Duration
 
 func newBackoff(base, limit time.Duration) *backoff {
@@ -53,18 +54,18 @@ func (b *backoff) observeDelay(delay time.Duration) {
 	}
 	for i := range doublings {
 		if 2*delay > b.base<<i {
-			b.extendDoubling(&b.localUntil[i], backoffTTL)
+			b.extendDoubling(&b.localDoublingExpiry[i], backoffTTL)
 		}
 	}
 }
 
-// applyPeerRequest records the doublings that a peer needs. This replica does not forward them, so that replicas cannot
-// keep each other's timeouts long forever.
+// applyPeerRequest records the timeout doublings that a peer needs. This replica does not pass them on to other peers,
+// because replicas could otherwise renew each other's doublings forever.
 func (b *backoff) applyPeerRequest(theirs backoffRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, left := range theirs {
-		b.extendDoubling(&b.remoteUntil[i], min(left, backoffTTL))
+		b.extendDoubling(&b.remoteDoublingExpiry[i], min(left, backoffTTL))
 	}
 }
 
@@ -86,7 +87,7 @@ func (b *backoff) extendDoubling(until *time.Time, d time.Duration) {
 func (b *backoff) localRequest() (n backoffRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, until := range b.localUntil {
+	for i, until := range b.localDoublingExpiry {
 		n[i] = max(time.Until(until), 0)
 	}
 	return n
@@ -103,7 +104,7 @@ func (b *backoff) timeout() time.Duration {
 func (b *backoff) timeoutLocked() time.Duration {
 	timeout, now := b.base, time.Now()
 	for i := range doublings {
-		if now.Before(b.localUntil[i]) || now.Before(b.remoteUntil[i]) {
+		if now.Before(b.localDoublingExpiry[i]) || now.Before(b.remoteDoublingExpiry[i]) {
 			timeout = b.base << (i + 1)
 		}
 	}
@@ -118,11 +119,12 @@ func (b *backoff) setPeerTimeout(id raft.ServerID, timeout time.Duration) {
 }
 
 // leaderLease returns how long a leader may continue without answers from a majority. The lease is a little shorter
-// than the timeout that a majority of the voters has confirmed, so the leader steps down before they can elect a new
-// leader.
+// than the heartbeat timeout that a majority of the voters has confirmed, so the leader steps down before they can
+// elect a new leader.
 //
-// Neither the log nor reads depend on the lease: terms fence writes, epochs fence shards, and a leader checks with a
-// majority before it answers a read. But nothing fences a leader's writes to member clusters.
+// The log, the shards and reads are safe without the lease: Raft rejects writes from an old term, writes from a shard's
+// former owner carry an old epoch, and a leader checks with a majority before it answers a read. But nothing rejects a
+// deposed leader's writes to member clusters.
 func (b *backoff) leaderLease(self raft.ServerID, servers []raft.Server) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -45,8 +45,8 @@ func (c *complaints) handle(_ context.Context, from string, body []byte) ([]byte
 	return nil, nil
 }
 
-// Complaint returns the disk failure that, according to the replica with the given ID, keeps it out of the group. It
-// returns "" if that replica has not reported a failure recently.
+// Complaint returns the disk failure that the replica with the given ID has reported as its reason for taking no part
+// in the group. It returns "" if that replica has not reported a failure recently.
 func (g *Group) Complaint(id string) string {
 	g.complaints.mu.Lock()
 	defer g.complaints.mu.Unlock()

@@ -14,20 +14,21 @@ import (
 // A leader that gets no answers from a majority omits the index. Leaders of earlier releases send the index until their
 // lease ends.
 
-// maxQuorumAge is how long after the last answers from a majority a leader still sends its commit index.
-const maxQuorumAge = time.Second
+// maxTimeSinceQuorumContact is how long a leader keeps sending its commit index after a majority last answered it.
+const maxTimeSinceQuorumContact = time.Second
 
 // confirmedCommit holds the newest commit index that a leader has sent to this replica.
 type confirmedCommit struct {
 	mu            sync.Mutex
 	commit        uint64
-	confirmedAt   time.Time // at this time, no entry after commit was committed
+	confirmedAt   time.Time // a time at which commit was still the group's highest committed index
 	lastMessageAt time.Time // when the last message arrived
 }
 
-// recordMessage records the commit index of a message from the leader. The leader read the index after it got the
-// answer to its previous message, and then waited for at most repeat. A message that arrives later was delayed in
-// transit, so it confirms the index only until repeat after the previous message.
+// recordMessage records the commit index in a message from the leader, and the time at which that index was current.
+// The leader read the index after it got the answer to its previous message, and at most the interval repeat later. A
+// longer gap between two messages means a delay in transit, so the recorded time is never later than the previous
+// message's arrival plus that interval.
 func (c *confirmedCommit) recordMessage(commit uint64, repeat time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -45,7 +46,7 @@ func (c *confirmedCommit) recordMessage(commit uint64, repeat time.Duration) {
 func (g *Group) Confirmed() (index uint64, at time.Time) {
 	if g.raft.State() == raft.Leader && g.IsLeader() {
 		at = time.Now().Add(-g.Quiet())
-		return g.lastForStore(g.raft.CommitIndex()), at
+		return g.storeIndexForCommit(g.raft.CommitIndex()), at
 	}
 	c := &g.guard.leaderCommit
 	c.mu.Lock()
@@ -54,15 +55,15 @@ func (g *Group) Confirmed() (index uint64, at time.Time) {
 	if !at.IsZero() {
 		at = at.Add(min(max(g.cfg.Heartbeat-time.Second, 0), time.Since(at)))
 	}
-	return g.lastForStore(index), at
+	return g.storeIndexForCommit(index), at
 }
 
-// skipped is a range of committed log entries that the store never applies. It excludes from and includes to.
+// skipped is a range of committed log entries that the store never applies: the indices in (from, to].
 type skipped struct{ from, to uint64 }
 
-// lastForStore returns the store's applied index once the store has all committed entries up to commit. The result can
+// storeIndexForCommit returns the store's applied index once the store has all committed entries up to commit. The result can
 // be lower than commit, because the store never applies Raft's no-op and barrier entries.
-func (g *Group) lastForStore(commit uint64) uint64 {
+func (g *Group) storeIndexForCommit(commit uint64) uint64 {
 	if commit > g.raft.CommitIndex() { // The local log may still have uncommitted entries at these indices.
 		return commit
 	}

@@ -42,8 +42,8 @@ func TestAnIdleGroupConfirmsAnIndexThatItsStoresReach(t *testing.T) {
 }
 
 func TestALeaderWithoutAMajorityVouchesForNoIndex(t *testing.T) {
-	for quiet, want := range map[time.Duration]uint64{0: 7, 2 * maxQuorumAge: 0} {
-		g := &guard{quiet: func() time.Duration { return quiet }}
+	for quiet, want := range map[time.Duration]uint64{0: 7, 2 * maxTimeSinceQuorumContact: 0} {
+		g := &guard{timeSinceContact: func() time.Duration { return quiet }}
 		g.raft.Store(&raft.Raft{})
 		if got := g.vouchedFor(&raft.AppendEntriesRequest{LeaderCommitIndex: 7}).LeaderCommitIndex; got != want {
 			t.Errorf("after %v without a majority, it sends the index %d", quiet, got)

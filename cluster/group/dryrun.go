@@ -7,7 +7,8 @@ import (
 
 // The dry-run flag is stored in the context, so that it reaches every step of an action. In a dry run the group commits
 // nothing, and calls reach only the handlers that were registered with HandleAction. A dry-run call has a prefix on its
-// name, so replicas of earlier releases reject it. They would ignore a field in the request, and carry out the action.
+// name, so replicas of earlier releases reject it. If the flag were a field in the request, those replicas would ignore
+// it and carry out the action.
 
 const dryRunPrefix = "dry-run/"
 

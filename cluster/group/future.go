@@ -21,8 +21,8 @@ func (g *Group) outcome(f raft.Future) error {
 	return f.Error()
 }
 
-// awaitFuture sends a request to Raft, and waits for its outcome or for ctx. Raft's own timeouts cover only the time
-// until a request is queued.
+// awaitFuture sends a request to Raft, and waits until Raft resolves it or ctx is done. Raft's own timeouts cover only
+// the time until a request is queued.
 func (g *Group) awaitFuture(ctx context.Context, ask func() raft.Future) error {
 	return await(ctx, func() error { return g.outcome(ask()) })
 }
@@ -52,7 +52,7 @@ func (g *Group) verifyWithHeartbeats(ctx context.Context) error {
 	return await(ctx, func() error {
 		defer g.verifying.Release(1)
 		select {
-		case <-g.stopping: // outcome no longer waits, so maxVerifying would not be enforced.
+		case <-g.stopping: // Checks no longer wait for Raft, so maxVerifying would not limit those queued in it.
 			return raft.ErrRaftShutdown
 		default:
 			return g.outcome(g.raft.VerifyLeader())
@@ -65,7 +65,8 @@ func (g *Group) hasNonvoter() bool {
 	return slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
-// await returns the result of call, or ctx's error if ctx ends first. In that case, call keeps running.
+// await runs a function in a goroutine and returns its result, or ctx's error if ctx ends first. In that case, the
+// function keeps running.
 func await(ctx context.Context, call func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- call() }()

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// guard wraps Raft's transport. It rejects vote requests while this replica lacks the state of a member. Without this
-// check, a voter with a wiped disk would grant votes, and acknowledged writes would be lost.
+// guard wraps Raft's transport. It rejects vote requests while this replica lacks the log and term that a member must
+// have. Without this check, a voter with a wiped disk would grant votes, and acknowledged writes would be lost.
 type guard struct {
 	*raft.NetworkTransport
 	out       chan raft.RPC
@@ -21,17 +21,18 @@ type guard struct {
 	work      sync.WaitGroup
 	member    atomic.Bool // vote requests are answered only if this is set
 
-	answers      answers
+	answers      followerAnswers
 	leaderCommit confirmedCommit
-	quiet        func() time.Duration // see Group.Quiet
-	stream       *stream
-	backoff      *backoff
-	notifier     *notifier
-	pace         pace
-	introduce    func(id, address string) error // called before a vote is requested or granted; see boots
-	fit          func() bool                    // reports whether this replica may lead; see Group.Unfit
-	forgetLeader func()                         // see Group.forgetSilentLeader
-	raft         atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
+	// time since the last contact with the leader or a majority; see Group.Quiet
+	timeSinceContact func() time.Duration
+	stream           *streamLayer
+	backoff          *backoff
+	notifier         *notifier
+	pace             heartbeatPacer
+	introduce        func(id, address string) error // exchanges boot IDs with a peer before any vote; see boots
+	fit              func() bool                    // reports whether this replica may lead; see Group.Unfit
+	forgetLeader     func()                         // see Group.forgetSilentLeader
+	raft             atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
 }
 
 func newGuard(of *Group) *guard {
@@ -40,27 +41,28 @@ func newGuard(of *Group) *guard {
 		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
 		fit: func() bool { return of.Unfit() == nil }, forgetLeader: of.forgetSilentLeader}
 	g.pace.interval = of.cfg.Heartbeat / heartbeatsPerTimeout
-	g.quiet = func() time.Duration { return of.quiet(g.raft.Load()) }
+	g.timeSinceContact = func() time.Duration { return of.timeSinceContact(g.raft.Load()) }
 	g.work.Go(g.dispatchRPCs)
 	return g
 }
 
-// emptyIfDeposed removes the entries and the commit index from a message whose term has ended. The deposed leader may
-// have read them after the next leader wrote to its log. A follower that is still in the old term would apply that
-// commit index to its own log, and so apply entries that were never committed.
+// emptyIfDeposed removes the entries and the commit index from an outgoing message whose term has ended. This replica
+// may have read them from its log after the next leader had already written to that log. A follower that is still in
+// the old term would apply the commit index to its own log, and so apply entries that were never committed.
 //
-// The local term changes before the next leader writes, so call emptyIfDeposed after filling in the message.
+// This replica's term changes before the next leader writes to its log, so call emptyIfDeposed after filling in the
+// message.
 func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
 	if r := g.raft.Load(); r != nil && r.CurrentTerm() != m.Term {
 		m.Entries, m.LeaderCommitIndex = nil, 0
 	}
 }
 
-// vouchedFor returns m, but without the commit index if no majority has answered within maxQuorumAge. Another leader
+// vouchedFor returns m, but without the commit index if no majority has answered within maxTimeSinceQuorumContact. Another leader
 // may have committed more entries by now, and the follower would wrongly consider itself up to date; see
 // confirmedCommit.
 func (g *guard) vouchedFor(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	if m.LeaderCommitIndex == 0 || g.raft.Load() == nil || g.quiet() <= maxQuorumAge {
+	if m.LeaderCommitIndex == 0 || g.raft.Load() == nil || g.timeSinceContact() <= maxTimeSinceQuorumContact {
 		return m
 	}
 	without := *m
@@ -97,8 +99,8 @@ func (g *guard) send(to raft.ServerAddress, exchange func() error) error {
 	return err
 }
 
-// sendTimed is like send, and also reports the response time to backoff. It is for the messages that Raft's timeouts
-// apply to.
+// sendTimed is like send, and also records the response time, so that slow answers can raise the heartbeat timeout. It
+// is for the messages that Raft's timeouts apply to.
 func (g *guard) sendTimed(to raft.ServerAddress, exchange func() error) error {
 	took, err := g.stream.send(to, exchange)
 	g.backoff.observeDelay(took)
@@ -138,7 +140,7 @@ func (g *guard) dispatchRPCs() {
 				}
 				a.LeaderCommitIndex = min(a.LeaderCommitIndex, lastCovered(a))
 			}
-			g.forward(rpc)
+			g.forwardToRaft(rpc)
 		case <-g.done:
 			return
 		}
@@ -150,10 +152,10 @@ func (g *guard) SetHeartbeatHandler(fast func(raft.RPC)) {
 	g.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) { g.dispatchHeartbeat(rpc, fast) })
 }
 
-// dispatchHeartbeat passes a heartbeat to Raft's fast path only if the heartbeat changes neither the term nor the role.
-// Raft runs the fast path concurrently with its main loop, without a lock. A leader could therefore write an entry
-// under its successor's term and later mistake it for the successor's entry. A follower could go back to an earlier
-// term.
+// dispatchHeartbeat passes a heartbeat to Raft's fast path only if the heartbeat changes neither this replica's term
+// nor its role. Raft runs the fast path concurrently with its main loop, without a lock. If the fast path changed the
+// term, a leader could write an entry under its successor's term and later mistake it for the successor's entry, and a
+// follower could go back to an earlier term.
 //
 // One race remains: Raft reads the role again, and a follower may have become a candidate since this check. Its term
 // goes back only if a later term also arrives before the heartbeat is handled. Removing that race would make all
@@ -163,7 +165,7 @@ func (g *guard) dispatchHeartbeat(rpc raft.RPC, fast func(raft.RPC)) {
 	if r := g.raft.Load(); r != nil && m != nil && r.State() == raft.Follower && m.Term == r.CurrentTerm() {
 		fast(rpc)
 	} else {
-		g.forward(rpc)
+		g.forwardToRaft(rpc)
 	}
 }
 
@@ -178,7 +180,7 @@ func lastCovered(a *raft.AppendEntriesRequest) uint64 {
 	return a.PrevLogEntry
 }
 
-func (g *guard) forward(rpc raft.RPC) {
+func (g *guard) forwardToRaft(rpc raft.RPC) {
 	select {
 	case g.out <- rpc:
 	case <-g.done:
@@ -186,7 +188,7 @@ func (g *guard) forward(rpc raft.RPC) {
 }
 
 // passVote forwards a vote request to Raft if this replica may vote and the candidate has accepted this replica's boot
-// IDs.
+// IDs, which identify the times that this replica has started; see boots.
 func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 	err := errNoMember
 	if g.member.Load() {
@@ -200,7 +202,7 @@ func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 		g.forgetLeader()
 		candidate.ID = voterIDFor(candidate.ID, r.GetConfiguration().Configuration())
 	}
-	g.forward(rpc)
+	g.forwardToRaft(rpc)
 }
 
 // voterIDFor returns the ID to put into the vote request of a candidate whose log is newer than this replica's. That is

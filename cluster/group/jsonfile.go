@@ -11,9 +11,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// checksumField starts the last field of the last object in each JSON file of a data directory. The value is the CRC-32
-// of all bytes before the field. Earlier releases ignore the field, and drop it when they write the file.
-const checksumField = `,"checksum":"`
+// checksumFieldPrefix is the text that begins the checksum, which is the last field of the last object in each JSON
+// file of a data directory. The value is the CRC-32 of all bytes before the field. Earlier releases ignore the field,
+// and drop it when they write the file.
+const checksumFieldPrefix = `,"checksum":"`
 
 // errChecksum means that a file is valid JSON but does not match its checksum.
 var errChecksum = fmt.Errorf("%w: a file does not match its checksum", ErrDamaged)
@@ -30,7 +31,7 @@ func writeJSON(file string, v any) error {
 }
 
 func checksumOf(b []byte) []byte {
-	return fmt.Appendf(nil, `%s%08x"`, checksumField, crc32.ChecksumIEEE(b))
+	return fmt.Appendf(nil, `%s%08x"`, checksumFieldPrefix, crc32.ChecksumIEEE(b))
 }
 
 // readJSON decodes a file into v. If the file does not exist, v is unchanged. It may return ErrDamaged. If it returns
@@ -46,7 +47,7 @@ func readJSON(file string, v any) error {
 	if err := json.Unmarshal(raw, v); err != nil {
 		return fmt.Errorf("%w: %s: %v: %s", ErrDamaged, file, err, rejoinAdvice)
 	}
-	if at := bytes.LastIndex(raw, []byte(checksumField)); at >= 0 && !bytes.HasPrefix(raw[at:], checksumOf(raw[:at])) {
+	if at := bytes.LastIndex(raw, []byte(checksumFieldPrefix)); at >= 0 && !bytes.HasPrefix(raw[at:], checksumOf(raw[:at])) {
 		return fmt.Errorf("%w: %s: %s", errChecksum, file, rejoinAdvice)
 	}
 	return nil

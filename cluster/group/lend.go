@@ -31,8 +31,8 @@ const (
 )
 
 const (
-	partSize         = 4 << 20          // bytes
-	storeCopyTimeout = 10 * time.Minute // how long a transfer may take
+	storeCopyPartSize = 4 << 20          // bytes
+	storeCopyTimeout  = 10 * time.Minute // how long a transfer may take
 )
 
 // storeCopy describes a temporary copy of a store that a peer can download.
@@ -81,7 +81,7 @@ func (g *Group) handleLendPart(_ context.Context, _ string, body []byte) ([]byte
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	part, err := io.ReadAll(io.NewSectionReader(f, l.From, partSize))
+	part, err := io.ReadAll(io.NewSectionReader(f, l.From, storeCopyPartSize))
 	if err == nil && l.From+int64(len(part)) >= l.Size {
 		err = os.Remove(f.Name())
 	}
@@ -127,8 +127,8 @@ func (c Config) replaceStore(ctx context.Context, d *directory, self hello, answ
 	return false
 }
 
-// installStoreFrom replaces this replica's store with a peer's store, which must have reached the index needs. It
-// removes the damage marker file last, so after a crash the next start repeats all steps.
+// installStoreFrom replaces this replica's store with a peer's store, which must have applied at least the given index.
+// It removes the file that marks the store as damaged last, so after a crash the next start repeats all steps.
 func (c Config) installStoreFrom(ctx context.Context, d *directory, from hello, needs uint64) error {
 	fetched := c.StoreDir + ".fetched"
 	defer func() { _ = os.RemoveAll(fetched) }()

@@ -39,8 +39,8 @@ func (g *Group) handleLevel(context.Context, string, []byte) ([]byte, error) {
 }
 
 // RaiseLevel raises the group's format level to the highest level that this replica supports. It first asks every
-// member, including non-voters, because a member that was just downgraded would stop at the new log entry. Only the
-// leader is sure to know all members, so other replicas return ErrNoLeader.
+// member, including non-voters, which level it supports: a member that was just downgraded would stop at the log entry
+// that raises the level. Only the leader is sure to know all members, so other replicas return ErrNoLeader.
 func (g *Group) RaiseLevel(ctx context.Context) error {
 	if !g.IsLeader() {
 		return ErrNoLeader

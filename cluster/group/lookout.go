@@ -46,12 +46,14 @@ type Outlook struct {
 	Absent   bool   // a majority of the voters is unreachable or stopped
 	Electing bool   // this replica and the voters that answered form a majority
 	Applied  uint64 // the highest index that an answering replica has applied
-	// Age is the lowest age among the replicas that have a leader but are not up to date. It is 0 if there are none.
+	// Age is the lowest configuration age among the replicas that have a leader but are not up to date. It is 0 if
+	// there are none.
 	Age time.Duration
 }
 
-// LongQuiet is the threshold for a replica's Group.Quiet and for its reported age. A replica that reaches it no longer
-// counts as up to date, although Raft may still be waiting for the leader.
+// LongQuiet limits both the time since a replica last heard from its leader (Group.Quiet) and the age of its
+// configuration. A replica that reaches either limit no longer counts as up to date, although Raft may still be waiting
+// for the leader.
 const LongQuiet = 3 * time.Second
 
 // Progress returns the index that the replica at host:port has applied, and its Group.Quiet.

@@ -28,8 +28,8 @@ func decliners(all []memberStatus) (ids []string) {
 	return ids
 }
 
-// settleVote asks the leader to review the membership if this replica's suffrage does not match Config.NoVote, which
-// may have changed with a restart. If this replica is the leader and wants no vote, it first transfers leadership.
+// settleVote acts if this replica's suffrage does not match Config.NoVote, which may have changed with a restart. A
+// follower asks the leader to recheck which members vote. A leader that should not vote transfers its leadership.
 func (g *Group) settleVote(ctx context.Context) {
 	servers := g.servers()
 	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == g.id })
@@ -49,7 +49,7 @@ func (g *Group) settleVote(ctx context.Context) {
 	}
 }
 
-// handleReview triggers one review of the membership on the leader.
+// handleReview makes the leader recheck once which members should vote.
 func (g *Group) handleReview(context.Context, string, []byte) ([]byte, error) {
 	g.reviewAsked.Store(true)
 	g.memberChange.Fire()

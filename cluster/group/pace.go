@@ -10,17 +10,17 @@ import (
 // heartbeatsPerTimeout is how many heartbeats a leader sends within Config.Heartbeat.
 const heartbeatsPerTimeout = 4
 
-// pace aligns Raft's heartbeats with the intervals of Tick. Raft sends heartbeats at random times, and each heartbeat
+// heartbeatPacer aligns Raft's heartbeats with the intervals of Tick. Raft sends heartbeats at random times, and each heartbeat
 // would otherwise wake two idle processes.
-type pace struct {
+type heartbeatPacer struct {
 	interval      time.Duration
 	pendingChecks atomic.Int64 // the number of leadership checks that are waiting for heartbeats
 	suspended     Signal
 }
 
-// await delays a heartbeat until the next multiple of the interval after last, which is the send time of the last
-// message that the follower answered.
-func (p *pace) await(last time.Time, done <-chan struct{}) {
+// await delays a heartbeat until the first multiple of the interval after the given time, which is when the last
+// message that the follower answered was sent.
+func (p *heartbeatPacer) await(last time.Time, done <-chan struct{}) {
 	hurried := p.suspended.Wait()
 	wait := min(time.Until(last.Truncate(p.interval).Add(p.interval)), p.interval) // The clock may have jumped back.
 	if wait <= 0 || p.pendingChecks.Load() > 0 {
@@ -34,7 +34,7 @@ func (p *pace) await(last time.Time, done <-chan struct{}) {
 }
 
 // suspend lets all heartbeats pass without delay until end is called.
-func (p *pace) suspend() (end func()) {
+func (p *heartbeatPacer) suspend() (end func()) {
 	p.pendingChecks.Add(1)
 	p.suspended.Fire()
 	return func() { p.pendingChecks.Add(-1) }

@@ -10,7 +10,7 @@ import (
 
 func TestHeartbeatsWaitForTheGridUnlessOneIsLateOrNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &pace{interval: 250 * time.Millisecond}
+		p := &heartbeatPacer{interval: 250 * time.Millisecond}
 		expect := func(when string, last, want time.Duration) {
 			t.Helper()
 			began := time.Now()

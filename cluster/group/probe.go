@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// probeInterval is how often a replica tests its volume while it writes no log entries.
-const probeInterval = 2 * time.Second
+// volumeProbeInterval is how often a replica tests its volume while it writes no log entries.
+const volumeProbeInterval = 2 * time.Second
 
-// retryWindow is longer than the longest time that a leader waits before it resends rejected entries.
-const retryWindow = 15 * time.Second
+// leaderResendWindow is the time within which a leader is sure to resend entries that a follower failed to write.
+const leaderResendWindow = 15 * time.Second
 
 // diskState holds the results of a replica's recent disk operations.
 type diskState struct {
 	logWritten atomic.Bool // the log was written since the last probe
 
-	mu       sync.Mutex // guards the fields below; acquired before Group.mu
-	hungOps  int        // number of operations that hang
-	failedAt time.Time  // when a write of the log last failed
+	mu               sync.Mutex // guards the fields below; acquired before Group.mu
+	hungOps          int        // number of operations that hang
+	logWriteFailedAt time.Time  // when a write of the log last failed
 }
 
 // noteHang records that a disk operation hangs or, if reason is nil, that a hung operation has completed. The replica
-// is unfit until all hung operations have completed.
+// may not lead (see Unfit) until all hung operations have completed.
 func (g *Group) noteHang(reason error) {
 	g.disk.mu.Lock()
 	defer g.disk.mu.Unlock()
@@ -43,7 +43,7 @@ func (g *Group) noteWrite(err error) {
 	defer g.disk.mu.Unlock()
 	g.disk.logWritten.Store(err == nil)
 	if err != nil {
-		g.disk.failedAt = time.Now()
+		g.disk.logWriteFailedAt = time.Now()
 		g.setUnfit(&g.unlogged, writeFailed("the log", err))
 		return
 	}
@@ -56,7 +56,7 @@ func (g *Group) noteWrite(err error) {
 func (g *Group) probeVolume(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(Tick(probeInterval)):
+		case <-time.After(Tick(volumeProbeInterval)):
 		case <-ctx.Done():
 			return
 		}
@@ -71,7 +71,8 @@ func (g *Group) probeVolume(ctx context.Context) {
 }
 
 // recordProbe records the result of a test write. A test write may succeed while writes to the log file still fail. So
-// a success clears a log failure only if no leader is going to retry the log write.
+// a success clears an earlier failure to write the log only if no leader is going to resend entries, which would test
+// the log itself.
 func (g *Group) recordProbe(err error) {
 	if err != nil {
 		g.setUnfit(&g.unwritable, writeFailed("to "+g.cfg.Dir, err))
@@ -81,7 +82,7 @@ func (g *Group) recordProbe(err error) {
 	_, leader := g.raft.LeaderWithID()
 	g.disk.mu.Lock()
 	defer g.disk.mu.Unlock()
-	if leader == "" || time.Since(g.disk.failedAt) > retryWindow {
+	if leader == "" || time.Since(g.disk.logWriteFailedAt) > leaderResendWindow {
 		g.setUnfit(&g.unlogged, nil)
 	}
 }

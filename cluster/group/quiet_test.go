@@ -14,19 +14,19 @@ func TestLeaderIsQuietSinceAMajorityAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		servers := []raft.Server{{ID: "leader"}, {ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d"},
 			{ID: "learner", Suffrage: raft.Nonvoter}}
-		var all answers
+		var all followerAnswers
 		all.record("a")
-		if got := all.quorumAge("leader", servers); got < time.Hour {
+		if got := all.timeSinceQuorumContact("leader", servers); got < time.Hour {
 			t.Errorf("quiet for %v, although two of five are no majority", got)
 		}
 		for _, id := range []raft.ServerID{"b", "c", "learner"} {
 			time.Sleep(time.Second)
 			all.record(id)
 		}
-		if got := all.quorumAge("leader", servers); got != 2*time.Second {
+		if got := all.timeSinceQuorumContact("leader", servers); got != 2*time.Second {
 			t.Errorf("quiet for %v, want the time since b answered", got)
 		}
-		if got := all.quorumAge("leader", servers[:1]); got != 0 {
+		if got := all.timeSinceQuorumContact("leader", servers[:1]); got != 0 {
 			t.Errorf("the only voter is quiet for %v", got)
 		}
 	})

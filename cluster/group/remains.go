@@ -16,11 +16,11 @@ import (
 // remains describes which parts of a damaged replica's disk are still usable. The replica sends it in its hello.
 type remains struct {
 	Checked bool `json:"checked,omitempty"` // the disk was examined, so the other fields are valid
-	// Needs is the lowest index that a replacement store must have reached for this replica's log to continue it. It is
-	// 0 if a replacement store is not needed or would not help.
+	// Needs is the lowest index that a replacement store must have applied so that this replica's log can supply all
+	// later entries. It is 0 if a replacement store is not needed or would not help.
 	Needs uint64 `json:"needs,omitempty"`
-	// Keeps is the last position that the replica's own store and log reach together. It is zero if the store is
-	// unusable. Its term is 0 if the term is unknown.
+	// Keeps is the last log position that can be recovered from the replica's own store and log together. It is zero if
+	// the store is unusable. Its term is 0 if the term is unknown.
 	Keeps        position `json:"keeps,omitzero"`
 	LacksHistory bool     `json:"lacksHistory,omitempty"`
 }
@@ -81,7 +81,7 @@ func minStoreIndex(d *directory, logs *wal.WAL, applied uint64) uint64 {
 	for index > 0 && intactEntry(logs, index) != nil {
 		index--
 	}
-	// Raft cannot start with a damaged last entry, so the store must replace the whole log.
+	// Raft cannot start with a damaged last entry, so the replacement store must include every entry of the log.
 	if last > 0 && index == last {
 		index++
 	}
@@ -94,8 +94,8 @@ func minStoreIndex(d *directory, logs *wal.WAL, applied uint64) uint64 {
 	return max(index, 1)
 }
 
-// readTail calls visit for each intact log entry after the index applied. It stops at the first missing or damaged
-// entry, and returns the last position that it reached.
+// readTail calls visit for each intact log entry after the store's applied index. It stops at the first missing or
+// damaged entry, and returns the last position that it reached.
 func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)) position {
 	term, received := d.receivedTerm(applied)
 	if entry := intactEntry(logs, applied); entry != nil && received && entry.Term != term {
@@ -113,14 +113,14 @@ func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)
 	}
 }
 
-// examineRunning refreshes g.remains on a running replica that is damaged. Only a recovery needs current results, so
-// one examination is enough while the group has a leader.
+// examineRunning checks which parts of the disk are usable on a running replica that is damaged, and stores the result
+// in g.remains. Only a recovery needs current results, so one examination is enough while the group has a leader.
 func (g *Group) examineRunning(hasLeader bool) {
 	if g.damage() == nil {
 		return
 	}
 	now := examined{g.cfg.Store.Applied(), g.raft.LastIndex(), isMarked(g.cfg.Dir, storeMarkFile)}
-	if g.remains.Load() == nil || now.storeMarked != g.examined.storeMarked || !hasLeader && now != g.examined {
+	if g.remains.Load() == nil || now.storeMarkedDamaged != g.examined.storeMarkedDamaged || !hasLeader && now != g.examined {
 		g.examined = now
 		g.remains.Store(g.cfg.examineDisk(g.dir, g.wal))
 	}
@@ -128,8 +128,8 @@ func (g *Group) examineRunning(hasLeader bool) {
 
 // examined identifies the state of the disk at the last examination, so that an unchanged disk is not examined again.
 type examined struct {
-	applied, last uint64
-	storeMarked   bool
+	applied, last      uint64
+	storeMarkedDamaged bool
 }
 
 // isDamaged reports whether a replica's state must be replaced. Earlier releases do not set Damage, and report only
@@ -147,8 +147,9 @@ func (h hello) keeps() position {
 	return h.Last
 }
 
-// mayOutdo reports whether h is a damaged replica without a usable log whose store has committed entries that other has
-// not applied. The log of other may hold different, uncommitted entries at the same indices.
+// mayOutdo reports whether h is a damaged replica without a usable log whose store has committed entries that the
+// second replica has not applied. The second replica's log is no substitute, because it may hold different, uncommitted
+// entries at the same indices.
 func (h hello) mayOutdo(other hello) bool {
 	return h.Damage != nil && h.keeps().Term == 0 && other.Damage == nil && h.keeps().Index > other.Applied &&
 		h.Generation >= other.Generation

@@ -29,7 +29,8 @@ func (c Config) isRescuing() bool {
 }
 
 // isRescueObsolete reports whether an interrupted recovery must be abandoned. That is the case if the group was
-// recovered on another replica, or if this replica has since got a new store, which happens under an earlier release.
+// recovered on another replica, or if this replica has a new store by now, which happens if it ran an earlier release
+// in between.
 func (c Config) isRescueObsolete(answers []hello) bool {
 	copied, err := os.Stat(rescuedDir(c.StoreDir))
 	if err != nil || recoveryRequested(c.Dir) {

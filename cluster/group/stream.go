@@ -17,7 +17,7 @@ import (
 // errStaleConn means that a message was not sent, because its connection was closed while it was idle.
 var errStaleConn = errors.New("the connection was closed while it was idle")
 
-// stream implements raft.StreamLayer. It detects stalled connections, and so works around three problems in Raft's
+// streamLayer implements raft.StreamLayer. It detects stalled connections, and so works around three problems in Raft's
 // transport:
 //
 //   - The transport keeps idle connections forever, and each connection to a dead peer costs a timeout or an election.
@@ -26,7 +26,7 @@ var errStaleConn = errors.New("the connection was closed while it was idle")
 //     limit. During that time the sender sends no entries to that follower, and the follower neither votes nor stands
 //     for election.
 //   - The timeout for any other message is ten seconds in total, which is too short for a large message on a slow link.
-type stream struct {
+type streamLayer struct {
 	net.Listener
 	dial func(address string) (net.Conn, error)
 
@@ -42,12 +42,12 @@ type peerConns struct {
 	lastReadAt time.Time // when data last arrived on any of the connections
 }
 
-func newStream(l net.Listener, dial func(address string) (net.Conn, error)) *stream {
-	return &stream{Listener: l, dial: dial, peers: map[raft.ServerAddress]*peerConns{}}
+func newStream(l net.Listener, dial func(address string) (net.Conn, error)) *streamLayer {
+	return &streamLayer{Listener: l, dial: dial, peers: map[raft.ServerAddress]*peerConns{}}
 }
 
 // transport returns Raft's transport over this stream layer.
-func (s *stream) transport(log *slog.Logger) *raft.NetworkTransport {
+func (s *streamLayer) transport(log *slog.Logger) *raft.NetworkTransport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: peer.RaftTimeout, Logger: bridge(log), MsgpackUseNewTimeFormat: true,
 		// Raft's pipeline deadlocks if a follower rejects an entry while two more are in flight: replication to that
@@ -57,7 +57,7 @@ func (s *stream) transport(log *slog.Logger) *raft.NetworkTransport {
 }
 
 // Accept implements net.Listener.
-func (s *stream) Accept() (net.Conn, error) {
+func (s *streamLayer) Accept() (net.Conn, error) {
 	c, err := s.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (s *stream) Accept() (net.Conn, error) {
 }
 
 // Dial implements raft.StreamLayer.
-func (s *stream) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+func (s *streamLayer) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
 	conn, err := s.dial(string(to))
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (s *stream) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) 
 
 // send calls exchange, which makes one request to a peer, and retries whenever the transport picks a stale connection.
 // It returns the response time, excluding the time to connect.
-func (s *stream) send(to raft.ServerAddress, exchange func() error) (took time.Duration, err error) {
+func (s *streamLayer) send(to raft.ServerAddress, exchange func() error) (took time.Duration, err error) {
 	began := time.Now()
 	for err = errStaleConn; errors.Is(err, errStaleConn); {
 		err = exchange()
@@ -105,7 +105,7 @@ func (s *stream) send(to raft.ServerAddress, exchange func() error) (took time.D
 
 // disconnect aborts all outgoing requests and refuses new connections. Raft's shutdown would otherwise wait for the
 // requests.
-func (s *stream) disconnect() {
+func (s *streamLayer) disconnect() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -142,12 +142,12 @@ type outboundConn struct {
 	peer *peerConns
 
 	atRequestStart bool      // the next Write starts a new request
-	deadline       time.Time // when the answer is due
+	answerDeadline time.Time // when the answer is due
 }
 
 // SetDeadline implements net.Conn. The transport calls it before each request.
 func (c *outboundConn) SetDeadline(t time.Time) error {
-	c.atRequestStart, c.deadline = true, t
+	c.atRequestStart, c.answerDeadline = true, t
 	return nil
 }
 
@@ -166,8 +166,8 @@ func (c *outboundConn) Write(b []byte) (written int, err error) {
 			return written, err
 		}
 	}
-	if soonest := time.Now().Add(peer.RaftTimeout); c.deadline.Before(soonest) {
-		c.deadline = soonest
+	if soonest := time.Now().Add(peer.RaftTimeout); c.answerDeadline.Before(soonest) {
+		c.answerDeadline = soonest
 	}
 	return written, nil
 }
@@ -175,7 +175,7 @@ func (c *outboundConn) Write(b []byte) (written int, err error) {
 // Read implements net.Conn. The deadline can be long, because a follower may need a long time to restore a snapshot. If
 // the follower dies in that time, a heartbeat fails, which closes this connection too.
 func (c *outboundConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(c.deadline) // if this fails, so does the read
+	_ = c.SetReadDeadline(c.answerDeadline) // if this fails, so does the read
 	n, err := c.Conn.Read(b)
 	if err != nil {
 		c.closePeerConns()

@@ -18,7 +18,7 @@ const callBackoff = "group/backoff"
 // Config.Heartbeat, or up to Config.MaxHeartbeat while replicas are slow.
 func (g *Group) Timeout() time.Duration { return g.backoff.timeout() }
 
-// watchTimeouts applies the timeout that backoff computes to Raft, and tells the peers which timeout this replica
+// watchTimeouts keeps Raft's heartbeat timeout equal to Group.Timeout, and tells the peers which timeout this replica
 // needs.
 func (g *Group) watchTimeouts(ctx context.Context) {
 	for last := g.cfg.Heartbeat; ; {
@@ -81,8 +81,9 @@ func (g *Group) setTimeouts() {
 	var election time.Duration
 	switch _, leader := g.raft.LeaderWithID(); {
 	case string(leader) == g.id:
-		// Raft produces a heartbeat after a tenth to a fifth of the timeout; see pace. A leader keeps the base timeout,
-		// because some followers may still use it. The election timeout limits how long a leadership transfer may take.
+		// Raft produces a heartbeat after a tenth to a fifth of the timeout, before it is delayed to align with Tick. A
+		// leader keeps the base timeout, because some followers may still expect heartbeats at that rate. The election
+		// timeout limits how long a leadership transfer may take.
 		timeout, election = g.cfg.Heartbeat, g.cfg.Heartbeat+g.cfg.Heartbeat/2
 	case g.sawLeader.Load():
 	case timeout == g.cfg.Heartbeat: // see raftConfig
@@ -113,12 +114,12 @@ func setLease(r *raft.Raft, lease time.Duration) {
 	}
 }
 
-// checkLeader makes Raft check its leader as soon as the leader has been silent for the heartbeat timeout. It returns
-// the time until the next check.
+// checkLeader makes Raft notice a dead leader as soon as the leader has been silent for the heartbeat timeout. It
+// returns the time until it should be called again.
 //
 // Raft itself checks only every one to two timeouts. A follower that still recognizes the old leader grants no vote, so
-// the slower of two followers would determine how long an election takes. A random delay keeps the replicas from
-// standing for election at the same time, which would split the vote.
+// the slower of two followers would determine how long an election takes. The returned time includes a random delay,
+// which keeps the replicas from standing for election at the same time and splitting the vote.
 func (g *Group) checkLeader() time.Duration {
 	g.setTimeouts()
 	g.timing.Lock()
@@ -157,7 +158,7 @@ func (g *Group) forgetSilentLeader() {
 	g.checkLeader()
 	select {
 	case <-changed:
-	case <-time.After(g.cfg.Heartbeat / 4): // The leader is back. A longer wait would count as a delay; see backoff.
+	case <-time.After(g.cfg.Heartbeat / 4): // The leader is back. Waiting longer would raise the candidate's timeout.
 	case <-g.ctx.Done():
 	}
 }

@@ -57,19 +57,19 @@ func argoSecret(u *unstructured.Unstructured) []Declaration {
 	return []Declaration{d}
 }
 
-// awsProvider is the name under which an operator allows a credential program for Secrets that have awsAuthConfig.
-const awsProvider = "awsAuthConfig"
+// awsProgramName is the name under which an operator allows a credential program for Secrets that have awsAuthConfig.
+const awsProgramName = "awsAuthConfig"
 
 // argoCredentials returns a function that builds the kubeconfig for a Secret that needs a credential program. It
-// returns nil for other Secrets. A Secret can only select one of the programs that an operator allows. The arguments
-// and environment in the Secret would give its author control over the program, so the program receives them only as
-// data in the cluster's description.
+// returns nil for other Secrets. A Secret can only select one of the programs that an operator allows. The program is
+// not run with the arguments and environment in the Secret, which would give the Secret's author control over it. It
+// receives them only as data, in the exec extension of the cluster entry that is passed to it.
 func argoCredentials(_ *Namespace, by Convention, u *unstructured.Unstructured) func(context.Context) ([]byte, error) {
 	var c argoConfig
 	if json.Unmarshal(dataOf(u, "config"), &c) != nil || c.AWS == nil && c.Exec == nil {
 		return nil
 	}
-	name, config, refusal := awsProvider, c.AWS, errors.New("awsAuthConfig would run a program in the control plane: "+
+	name, config, refusal := awsProgramName, c.AWS, errors.New("awsAuthConfig would run a program in the control plane: "+
 		"use a token or a client certificate, or allow one with fleetgate serve --access-program awsAuthConfig=FILE")
 	if c.AWS == nil {
 		name, _ = c.Exec["command"].(string)

@@ -20,12 +20,13 @@ import (
 )
 
 const (
-	// outageTimeout is how long a request waits for its TokenReview and SubjectAccessReview if the outage rules would
-	// admit it anyway. It is short, because scrapers and the CLI give up before kubeclient.RequestTimeout.
-	outageTimeout = 3 * time.Second
-	maxScrapeGap  = 5 * time.Minute // a scraper that pauses for longer than this is forgotten
-	scrapeGrace   = 6 * time.Hour   // how long after its last successful review a scraper may be admitted
-	refusalTTL    = 24 * time.Hour  // how long a denial of the pod's own token is remembered
+	// outageTimeout is how long a request waits for its TokenReview and SubjectAccessReview if it would be admitted
+	// anyway when the API server does not answer. It is short, because scrapers and the CLI give up before
+	// kubeclient.RequestTimeout.
+	outageTimeout      = 3 * time.Second
+	maxScrapeGap       = 5 * time.Minute // a scraper that pauses for longer than this is forgotten
+	scraperGracePeriod = 6 * time.Hour   // how long after its last successful review a scraper may be admitted
+	refusalTTL         = 24 * time.Hour  // how long a denial of the pod's own token is remembered
 )
 
 // requestID is a hash of the token, the verb and the path of a request.
@@ -57,7 +58,8 @@ func (o outage) admits(ctx context.Context, id requestID, token string) bool {
 	return !forbidden && !unknown && isLoopbackRequest(ctx) && o.isOwnToken(token)
 }
 
-// note records the outcome of a review. A nil outcome means that the request was allowed.
+// note records the outcome of a request's TokenReview and SubjectAccessReview. A nil outcome means that the request was
+// allowed.
 func (o outage) note(id requestID, token string, outcome error) {
 	scrape := idOf(token, "get", "/metrics")
 	switch {
@@ -95,7 +97,7 @@ func (o outage) noteAdmitted(id requestID) {
 
 // graceEnd returns the time until which a token that has just passed a review may be used without another review.
 func graceEnd(token string) time.Time {
-	end := time.Now().Add(scrapeGrace)
+	end := time.Now().Add(scraperGracePeriod)
 	if _, expires := (kubeclient.Access{Token: token}).Lifetime(); !expires.IsZero() && expires.Before(end) {
 		return expires
 	}

@@ -81,8 +81,8 @@ func (n *Namespace) CreateIdentity(ctx context.Context, id Identity) error {
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("creating namespace %s: %w", n.namespace, err)
 	}
-	// Create the marker first. Replicas that found the keys without the marker would bootstrap an empty group, and
-	// proxies would trust that group.
+	// Create the ConfigMap with the group's ID first. Replicas that found the keys without it would bootstrap an empty
+	// group, and proxies would trust that group.
 	if _, _, err := (Marker{Namespace: n, Name: id.Marker}).Create(ctx, id.Group); err != nil {
 		return err
 	}

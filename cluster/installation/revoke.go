@@ -17,10 +17,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// uninstallLag is how long to wait for an uninstall to delete the bindings after it has deleted the StatefulSet.
-const uninstallLag = 10 * time.Second
+// bindingDeletionTimeout is how long to wait for an uninstall to delete the bindings after it has deleted the StatefulSet.
+const bindingDeletionTimeout = 10 * time.Second
 
-// installedAnnotation is an annotation that the Helm chart sets on the release binding; see deleteBinding.
+// installedAnnotation is an annotation that the Helm chart sets on the ClusterRoleBinding releaseName during each
+// install; see deleteBindingUnlessReinstalled.
 const installedAnnotation = "fleetgate.io/installed"
 
 // keptByHelm reports whether an object survives an uninstall by Helm, Flux or Argo CD. It returns false for nil, which
@@ -35,12 +36,13 @@ func keptByHelm(o *unstructured.Unstructured) bool {
 		(marks["meta.helm.sh/release-name"] != "" || marks["argocd.argoproj.io/tracking-id"] != "")
 }
 
-// revokeIfUninstalled deletes the binding once the StatefulSet and the other bindings are deleted. The binding stays if
-// the StatefulSet was only scaled to zero or is being replaced, because nothing would create it again.
+// revokeIfUninstalled deletes the given ClusterRoleBinding, releaseName, once an uninstall has deleted the StatefulSet
+// and the other bindings. The given binding stays if the StatefulSet was only scaled to zero or is being replaced,
+// because nothing would create it again.
 func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructured.Unstructured) error {
-	ctx, cancel := context.WithTimeout(ctx, uninstallLag+kubeclient.RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, bindingDeletionTimeout+kubeclient.RequestTimeout)
 	defer cancel()
-	for end := time.Now().Add(uninstallLag); time.Now().Before(end); {
+	for end := time.Now().Add(bindingDeletionTimeout); time.Now().Before(end); {
 		if gone, err := isDeleted(ctx, l.client.Resource(statefulSets).Namespace(l.namespace), l.workload); !gone {
 			return err
 		}
@@ -49,7 +51,7 @@ func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructur
 			return err
 		}
 		if gone {
-			return l.deleteBinding(ctx, binding)
+			return l.deleteBindingUnlessReinstalled(ctx, binding)
 		}
 		select {
 		case <-ctx.Done():
@@ -60,13 +62,14 @@ func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructur
 	return nil
 }
 
-// deleteBinding deletes the release binding unless a new install has begun. A new install adopts the binding, so the
-// UID does not reveal it. But the install first creates the binding holdName, and then sets installedAnnotation.
+// deleteBindingUnlessReinstalled deletes the ClusterRoleBinding releaseName unless a new install has begun. A new
+// install adopts that binding, so its UID does not change. But the install first creates the binding holdName, and then
+// sets installedAnnotation on releaseName.
 //
-// So deleteBinding removes the annotation, checks that holdName is absent, and deletes the release binding only at the
-// resourceVersion that it wrote. A concurrent install is then either detected, or makes the deletion fail, or finds no
-// binding and creates one.
-func (l *Lifecycle) deleteBinding(ctx context.Context, binding *unstructured.Unstructured) error {
+// So deleteBindingUnlessReinstalled removes the annotation, checks that holdName is absent, and deletes releaseName
+// only at the resourceVersion that it wrote. A concurrent install is then either detected, or makes the deletion fail,
+// or finds releaseName missing and creates it.
+func (l *Lifecycle) deleteBindingUnlessReinstalled(ctx context.Context, binding *unstructured.Unstructured) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:null}}}`, binding.GetUID(), installedAnnotation)
 	unmarked, err := l.binding().Patch(ctx, releaseName, types.MergePatchType, patch,
 		metav1.PatchOptions{FieldManager: fleet.ManagedBy})

@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// If each reflector had its own backoff, the backoff would be at its maximum when an API server comes back. It would
-// also apply several times, because a restarted server first answers 429 while it fills its caches, and then ends each
-// resumed watch as expired.
+// If each reflector had its own backoff, the backoff would be at its maximum when an API server comes back. The
+// reflector would also wait that long several times, because a restarted server first answers 429 while it fills its
+// caches, and then ends each resumed watch as expired.
 //
 // So all reflectors of one server share a Link. While the server is down, they take turns probing it. The server's
 // first answer releases all reflectors, and their pauses stay short until the server has had time to start.

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Expiry returns when the certificate expires, and when the first CA in its chain expires.
+// Expiry returns when the certificate expires, and the earliest expiry among the CAs in its chain.
 func (s *Source) Expiry() (certificate, authority time.Time) {
 	m := s.current()
 	return m.cert.Leaf.NotAfter, m.authorityExpiry
@@ -31,8 +31,8 @@ func authorityExpiry(cert tls.Certificate, roots *x509.CertPool) (last time.Time
 	return last
 }
 
-// FirstExpiry returns when the first certificate in a PEM text expires, or zero if there is none. It skips other
-// blocks, such as a key.
+// FirstExpiry returns the expiry of the certificate that comes first in a PEM text, or zero if there is none. It skips
+// other blocks, such as a key.
 func FirstExpiry(text []byte) (expiry time.Time) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {

@@ -50,7 +50,8 @@ func CurrentContext() string {
 // exist.
 const identifyTimeout = 15 * time.Second
 
-// Named returns a Person for the named context. It returns an error unless the context's cluster has the given UID.
+// Named returns a Person, a client with the user's credentials, for the named context. It returns an error unless the
+// context's cluster has the given UID.
 func (c *Contexts) Named(ctx context.Context, name, uid string) (*Person, error) {
 	found, ok := c.opened[name]
 	if !ok {

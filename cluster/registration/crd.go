@@ -54,7 +54,7 @@ func abbreviateList(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 }
 
-// missingFields returns the versions, fields and enum values that are in the CRD want but not in the CRD have.
+// missingFields returns the versions, fields and enum values that the second CRD has and the first lacks.
 func missingFields(have, want *unstructured.Unstructured) (out []string) {
 	schemas := schemasOf(have)
 	for version, schema := range schemasOf(want) {
@@ -80,8 +80,8 @@ func schemasOf(crd *unstructured.Unstructured) map[string]map[string]any {
 	return out
 }
 
-// missingInSchema returns the fields and enum values that are in the schema want but not in the schema have. Both
-// schemas describe the field at path.
+// missingInSchema returns the fields and enum values that the second schema has and the first lacks. Both schemas
+// describe the field at path.
 func missingInSchema(have, want map[string]any, path string) (out []string) {
 	if allowed, limited := have["enum"].([]any); limited {
 		values, _ := want["enum"].([]any)

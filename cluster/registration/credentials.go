@@ -115,15 +115,15 @@ func (p *Person) Kubeconfig(ctx context.Context, server string) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	return kubeconfigOf(p.cluster(server), token)
+	return kubeconfigOf(p.clusterEntry(server), token)
 }
 
-// Kubeconfigs returns candidate kubeconfigs with which the replicas may reach the cluster at server, the most likely
-// first. The user's kubeconfig may point to a proxy, whose CA and server name do not apply to other addresses. So if
-// server differs from the user's address, the first candidate has the cluster's own CA, and the second has the CA from
-// the user's kubeconfig.
+// Kubeconfigs returns candidate kubeconfigs with which the replicas may reach the cluster at the given server address,
+// the most likely first. The user's kubeconfig may point to a proxy, whose CA and server name do not apply to other
+// addresses. So if the given address differs from the one in the user's kubeconfig, the first candidate has the
+// cluster's own CA, and the second has the CA from the user's kubeconfig.
 func (p *Person) Kubeconfigs(ctx context.Context, server string, token Token) (out [][]byte, err error) {
-	clusters := []*clientcmdapi.Cluster{p.cluster(server)}
+	clusters := []*clientcmdapi.Cluster{p.clusterEntry(server)}
 	if clusters[0].Server != p.config.Host {
 		own, err := p.clusterCA(ctx)
 		if err != nil {
@@ -158,8 +158,8 @@ func (p *Person) clusterCA(ctx context.Context) (string, error) {
 	return own, err
 }
 
-// cluster returns the cluster entry of the user's kubeconfig. A non-empty server replaces its address.
-func (p *Person) cluster(server string) *clientcmdapi.Cluster {
+// clusterEntry returns the cluster entry of the user's kubeconfig. A non-empty server replaces its address.
+func (p *Person) clusterEntry(server string) *clientcmdapi.Cluster {
 	if server == "" {
 		server = p.config.Host
 	}

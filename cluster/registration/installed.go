@@ -17,10 +17,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// installedBinding names a ClusterRoleBinding that exists only where Fleetgate is installed. Its subject reveals the
+// installationBindingName names a ClusterRoleBinding that exists only where Fleetgate is installed. Its subject reveals the
 // installation's namespace. Searching all namespaces instead could find a tenant's fake installation, which would then
 // receive users' tokens.
-const installedBinding = "fleetgate-hold"
+const installationBindingName = "fleetgate-hold"
 
 // InstalledIn returns the namespace in which Fleetgate is installed in this cluster. It returns the default, Namespace,
 // if Fleetgate is not installed there or the user lacks the permission to check.
@@ -28,7 +28,7 @@ func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
 	o, err := p.client.Resource(rbacv1.SchemeGroupVersion.WithResource("clusterrolebindings")).Get(ctx,
-		installedBinding, metav1.GetOptions{})
+		installationBindingName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		return Namespace, nil
 	}
@@ -37,7 +37,7 @@ func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 		err = runtime.DefaultUnstructuredConverter.FromUnstructured(o.Object, &binding)
 	}
 	if err != nil {
-		return "", fmt.Errorf("reading ClusterRoleBinding %s: %w", installedBinding, kubeclient.SanitizeError(err))
+		return "", fmt.Errorf("reading ClusterRoleBinding %s: %w", installationBindingName, kubeclient.SanitizeError(err))
 	}
 	for _, s := range binding.Subjects {
 		if s.Kind == rbacv1.ServiceAccountKind && s.Name == account {
@@ -47,9 +47,9 @@ func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 	return Namespace, nil
 }
 
-// namespaceOf returns the namespace of one of Fleetgate's StatefulSets. Only the control plane's StatefulSet can be
+// statefulSetNamespace returns the namespace of one of Fleetgate's StatefulSets. Only the control plane's StatefulSet can be
 // outside the default namespace.
-func (p *Person) namespaceOf(ctx context.Context, statefulSet string) (string, error) {
+func (p *Person) statefulSetNamespace(ctx context.Context, statefulSet string) (string, error) {
 	if statefulSet != account {
 		return Namespace, nil
 	}

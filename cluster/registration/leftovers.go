@@ -20,29 +20,31 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// Names in deploy/release-rbac.yaml, and the finalizer that installation.Lifecycle adds.
+// The ClusterRoleBinding in deploy/release-rbac.yaml, which lets the replicas remove their finalizers during an
+// uninstall, and the finalizer that installation.Lifecycle adds to keep that binding until they have done so.
 const (
-	releaseBinding   = "fleetgate-release"
-	releaseFinalizer = "fleetgate.io/holds-gatewayclasses"
+	finalizerCleanupBindingName = "fleetgate-release"
+	cleanupFinalizer            = "fleetgate.io/holds-gatewayclasses"
 )
 
 var gatewayClasses = schema.GroupVersionResource{Group: gatewayv1.GroupName, Version: "v1", Resource: "gatewayclasses"}
 
-// leftoverKind holds the wording for reporting Fleetgate's objects in a cluster that has no installation.
-type leftoverKind struct {
+// leftoverWording holds the wording for reporting Fleetgate's objects in a cluster that has no installation.
+type leftoverWording struct {
 	what          string // the value for Point.What
 	commandPrefix string // the text before the command that removes the objects
 }
 
 var (
-	uninstallLeftovers = leftoverKind{"leftover", "unless you install it again: "}
+	uninstallLeftovers = leftoverWording{"leftover", "unless you install it again: "}
 	// A member cluster cannot tell whether its installation still exists.
-	memberLeftovers = leftoverKind{"member", "an installation in another cluster needs that, and " +
+	memberLeftovers = leftoverWording{"member", "an installation in another cluster needs that, and " +
 		"fleetgate cluster remove removes it. Only if that installation was uninstalled: "}
 )
 
-// findLeftovers returns a Point for each leftover of an uninstall, with the command that removes it. A Point fails only
-// if its leftover certainly blocks a deletion. uninstalled means that the StatefulSet is known to be gone.
+// findLeftovers returns a check result (Point) for each object that an uninstall left behind, with the command that
+// removes it. A check fails only if its object certainly blocks a deletion. uninstalled means that the StatefulSet is
+// known to be gone.
 func (p *Person) findLeftovers(ctx context.Context, namespace string, uninstalled bool) []Point {
 	points := p.findStuckRBAC(ctx, namespace)
 	if !uninstalled {
@@ -52,8 +54,8 @@ func (p *Person) findLeftovers(ctx context.Context, namespace string, uninstalle
 	if err != nil {
 		return append(points, failedSearchPoint(uninstallLeftovers.what, err))
 	}
-	of := leftoverKindOf(bindings)
-	return slices.Concat(points, p.findHeldClasses(ctx, of), p.bindingPoints(bindings, of),
+	of := leftoverWordingFor(bindings)
+	return slices.Concat(points, p.findClassesWithFinalizer(ctx, of), p.bindingPoints(bindings, of),
 		p.findKeptData(ctx, namespace))
 }
 
@@ -67,16 +69,17 @@ func failedSearchPoint(what string, err error) Point {
 	return point
 }
 
-// leftoverKindOf decides from the bindings whether a cluster is a member cluster or a former home cluster. An uninstall
-// leaves at most two bindings: the binding that Helm keeps, and the binding with which voters renew their token. An
-// uninstall that deleted only the namespace also leaves installedBinding.
-func leftoverKindOf(bindings []unstructured.Unstructured) leftoverKind {
+// leftoverWordingFor decides from Fleetgate's bindings whether a cluster is a member cluster or used to run the control
+// plane, and returns the matching wording. An uninstall leaves at most two bindings: the binding that Helm keeps, and
+// the binding with which voters renew their token. An uninstall that deleted only the namespace also leaves
+// installationBindingName.
+func leftoverWordingFor(bindings []unstructured.Unstructured) leftoverWording {
 	of := uninstallLeftovers
 	for _, b := range bindings {
 		switch b.GetName() {
-		case installedBinding:
+		case installationBindingName:
 			return uninstallLeftovers
-		case releaseBinding, "fleetgate-token":
+		case finalizerCleanupBindingName, "fleetgate-token":
 		default:
 			of = memberLeftovers
 		}
@@ -104,11 +107,11 @@ func (p *Person) removeFinalizerCommand(o *unstructured.Unstructured, finalizer 
 		strings.ToLower(o.GetKind()), o.GetName(), others))
 }
 
-// findStuckRBAC reports Fleetgate's ServiceAccount and release binding if their deletion waits for a replica to remove
-// a finalizer.
+// findStuckRBAC reports Fleetgate's ServiceAccount and the ClusterRoleBinding finalizerCleanupBindingName if their
+// deletion waits for a replica to remove a finalizer.
 func (p *Person) findStuckRBAC(ctx context.Context, namespace string) (points []Point) {
 	binding, err := p.client.Resource(rbacv1.SchemeGroupVersion.WithResource("clusterrolebindings")).Get(ctx,
-		releaseBinding, metav1.GetOptions{})
+		finalizerCleanupBindingName, metav1.GetOptions{})
 	var found []*unstructured.Unstructured
 	if err == nil { // After an uninstall, only this binding tells where the installation was.
 		found, namespace = append(found, binding), cmp.Or(accountNamespace(binding), namespace)
@@ -124,8 +127,8 @@ func (p *Person) findStuckRBAC(ctx context.Context, namespace string) (points []
 		}
 	}
 	for _, o := range found {
-		if o.GetDeletionTimestamp() != nil && slices.Contains(o.GetFinalizers(), releaseFinalizer) {
-			points = append(points, Point{What: "leftover", Remedy: p.removeFinalizerCommand(o, releaseFinalizer),
+		if o.GetDeletionTimestamp() != nil && slices.Contains(o.GetFinalizers(), cleanupFinalizer) {
+			points = append(points, Point{What: "leftover", Remedy: p.removeFinalizerCommand(o, cleanupFinalizer),
 				Detail: fmt.Sprintf("%s %s is being deleted, and waits for a replica to remove its finalizer; "+
 					"new replicas cannot start until it is gone", o.GetKind(), o.GetName())})
 		}
@@ -167,8 +170,8 @@ func controllerOf(class *unstructured.Unstructured) string {
 	return name
 }
 
-// findHeldClasses reports the GatewayClasses that have a finalizer which only a replica removes.
-func (p *Person) findHeldClasses(ctx context.Context, of leftoverKind) (points []Point) {
+// findClassesWithFinalizer reports the GatewayClasses that have a finalizer which only a replica removes.
+func (p *Person) findClassesWithFinalizer(ctx context.Context, of leftoverWording) (points []Point) {
 	classes, err := p.ownClasses(ctx)
 	if err != nil {
 		return []Point{failedSearchPoint(of.what, err)}
@@ -197,18 +200,18 @@ func (p *Person) ownBindings(ctx context.Context) (own []unstructured.Unstructur
 			return nil, err
 		}
 		own = append(own, slices.DeleteFunc(all.Items, func(b unstructured.Unstructured) bool {
-			return accountNamespace(&b) == "" || b.GetDeletionTimestamp() != nil || !ownBindingName.MatchString(b.GetName())
+			return accountNamespace(&b) == "" || b.GetDeletionTimestamp() != nil || !ownBindingNamePattern.MatchString(b.GetName())
 		})...)
 	}
 	return own, nil
 }
 
-// ownBindingName matches the names of Fleetgate's bindings. It is strict, because a tenant could give a binding a name
+// ownBindingNamePattern matches the names of Fleetgate's bindings. It is strict, because a tenant could give a binding a name
 // that is unsafe in a shell command.
-var ownBindingName = regexp.MustCompile(`^fleetgate[-a-z0-9.]*$`)
+var ownBindingNamePattern = regexp.MustCompile(`^fleetgate[-a-z0-9.]*$`)
 
 // bindingPoints returns one Point for the ClusterRoleBindings, and one for the RoleBindings of each namespace.
-func (p *Person) bindingPoints(bindings []unstructured.Unstructured, of leftoverKind) (points []Point) {
+func (p *Person) bindingPoints(bindings []unstructured.Unstructured, of leftoverWording) (points []Point) {
 	names := map[string][]string{} // by namespace
 	for _, b := range bindings {
 		names[b.GetNamespace()] = append(names[b.GetNamespace()], b.GetName())

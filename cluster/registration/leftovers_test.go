@@ -49,12 +49,12 @@ func (c upgraded) findsLeftovers() {
 	bindings, err := c.p.ownBindings(c.Context())
 	c.must(err)
 	for _, b := range bindings {
-		if b.GetName() != releaseBinding {
+		if b.GetName() != finalizerCleanupBindingName {
 			c.must(c.p.client.Resource(b.GroupVersionKind().GroupVersion().WithResource(strings.ToLower(b.GetKind())+"s")).
 				Namespace(b.GetNamespace()).Delete(c.Context(), b.GetName(), metav1.DeleteOptions{}))
 		}
 	}
-	if found := leftovers(); len(Failed(found)) > 0 || !strings.Contains(fmt.Sprint(found), " "+releaseBinding) {
+	if found := leftovers(); len(Failed(found)) > 0 || !strings.Contains(fmt.Sprint(found), " "+finalizerCleanupBindingName) {
 		c.Errorf("after an uninstall: %v", found)
 	}
 

@@ -25,8 +25,9 @@ type Upgrade struct {
 	objects []*unstructured.Unstructured
 }
 
-// referencesRole is the ClusterRole whose binding users may replace with bindings in some namespaces.
-const referencesRole = "fleetgate-references"
+// referencesRoleName names the ClusterRole that allows reading referenced objects, such as Secrets, and also its
+// ClusterRoleBinding. Users may replace that binding with RoleBindings in some namespaces.
+const referencesRoleName = "fleetgate-references"
 
 // PlanManifests adds to u each object of Manifests that is missing or different in the cluster. It does not change the
 // cluster.
@@ -88,7 +89,7 @@ func (p *Person) planObject(ctx context.Context, u *Upgrade, o *unstructured.Uns
 			return nil
 		}
 	case "StatefulSet":
-		keepSettings(o, old)
+		keepOperatorSettings(o, old)
 	}
 	next, err := p.patch(ctx, o.DeepCopy(), old, metav1.DryRunAll)
 	if err != nil {
@@ -109,8 +110,8 @@ func (p *Person) planObject(ctx context.Context, u *Upgrade, o *unstructured.Uns
 func (p *Person) planCreation(ctx context.Context, u *Upgrade, o *unstructured.Unstructured) (err error) {
 	var why string // the note to add if the request below returns NotFound
 	switch namespace := o.GetNamespace(); {
-	case o.GetKind() == "ClusterRoleBinding" && o.GetName() == referencesRole &&
-		!slices.Contains(u.Changes, "create ClusterRole "+referencesRole):
+	case o.GetKind() == "ClusterRoleBinding" && o.GetName() == referencesRoleName &&
+		!slices.Contains(u.Changes, "create ClusterRole "+referencesRoleName):
 		u.Notes = append(u.Notes, describeObject(o)+" was deleted, and is not created again: it allows reading all Secrets")
 		return nil
 	case namespace != "" && namespace != Namespace:
@@ -149,9 +150,9 @@ func sameContent(a, b *unstructured.Unstructured) bool {
 	return reflect.DeepEqual(content(a), content(b))
 }
 
-// keepSettings copies the settings that an operator may have adjusted from the existing StatefulSet to its new
+// keepOperatorSettings copies the settings that an operator may have adjusted from the existing StatefulSet to its new
 // manifest: the replica count, volumes, affinity and resources. Fields that the manifest does not set are kept anyway.
-func keepSettings(next, old *unstructured.Unstructured) {
+func keepOperatorSettings(next, old *unstructured.Unstructured) {
 	keep := func(to, from map[string]any, path ...string) {
 		if v, ok, _ := unstructured.NestedFieldNoCopy(from, path...); ok {
 			_ = unstructured.SetNestedField(to, v, path...) // the manifest has the parents of these fields
@@ -186,7 +187,7 @@ var statefulSets = appsv1.SchemeGroupVersion.WithResource("statefulsets")
 func (p *Person) Image(ctx context.Context, statefulSet string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
-	namespace, err := p.namespaceOf(ctx, statefulSet)
+	namespace, err := p.statefulSetNamespace(ctx, statefulSet)
 	if err != nil {
 		return "", err
 	}

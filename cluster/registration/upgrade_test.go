@@ -107,7 +107,7 @@ func (c upgraded) fromFirstRelease() {
 }
 
 func (c upgraded) staysNarrow() {
-	c.s.Remove("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/" + referencesRole)
+	c.s.Remove("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/" + referencesRoleName)
 	if u := c.plan(scope.Scope{}); len(u.Changes) > 0 || len(u.Notes) != 1 {
 		c.Errorf("without the binding for all Secrets: %q, %q", u.Changes, u.Notes)
 	}

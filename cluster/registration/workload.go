@@ -10,10 +10,10 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Workload holds the settings that adapt the manifests of edge replicas or a voter to the cluster in which they run.
-// The zero value changes nothing.
+// Workload holds the settings that adapt the manifests of a member cluster's edge replicas, or of its voting replica,
+// to that cluster. The zero value changes nothing.
 type Workload struct {
-	PullSecrets        []string // names of Secrets in Namespace
+	PullSecrets        []string // names of image pull Secrets in Fleetgate's namespace (the constant Namespace)
 	StorageClass       string   // empty for the cluster's default
 	NodeSelector       []string // KEY=VALUE
 	Tolerations        []string // KEY[=VALUE][:EFFECT], in the syntax of kubectl taint
@@ -21,10 +21,10 @@ type Workload struct {
 	AssignedIDs        bool     // the cluster assigns the user and group IDs, as OpenShift does
 }
 
-// IsZero reports whether w changes nothing.
+// IsZero reports whether the workload leaves the manifests unchanged.
 func (w Workload) IsZero() bool { return !w.ChangesPods() && len(w.ServiceAnnotations) == 0 }
 
-// ChangesPods reports whether w changes the StatefulSet, and not just the Service.
+// ChangesPods reports whether any setting applies to the StatefulSet rather than to the Service.
 func (w Workload) ChangesPods() bool {
 	return len(w.PullSecrets)+len(w.NodeSelector)+len(w.Tolerations) > 0 || w.StorageClass != "" || w.AssignedIDs
 }
@@ -82,10 +82,10 @@ func (w Workload) adaptStatefulSet(o *unstructured.Unstructured) (err error) {
 			return err
 		}
 	}
-	if err := setList(pod, "imagePullSecrets", w.PullSecrets, pullSecretRef); err != nil {
+	if err := setConvertedList(pod, "imagePullSecrets", w.PullSecrets, pullSecretRef); err != nil {
 		return err
 	}
-	if err := setList(pod, "tolerations", w.Tolerations, parseToleration); err != nil {
+	if err := setConvertedList(pod, "tolerations", w.Tolerations, parseToleration); err != nil {
 		return err
 	}
 	if w.StorageClass == "" {
@@ -99,8 +99,9 @@ func (w Workload) adaptStatefulSet(o *unstructured.Unstructured) (err error) {
 	return validationError("storage class", w.StorageClass, validation.IsDNS1123Subdomain(w.StorageClass))
 }
 
-// setList converts the values and stores them as a list in to[field]. It does nothing if there are no values.
-func setList(to map[string]any, field string, values []string, convert func(string) (map[string]any, error)) error {
+// setConvertedList converts each of the values, and stores the results as a list under the given field of the map. It
+// does nothing if there are no values.
+func setConvertedList(object map[string]any, field string, values []string, convert func(string) (map[string]any, error)) error {
 	var list []any
 	for _, v := range values {
 		item, err := convert(v)
@@ -108,7 +109,7 @@ func setList(to map[string]any, field string, values []string, convert func(stri
 			return err
 		}
 		list = append(list, item)
-		to[field] = list
+		object[field] = list
 	}
 	return nil
 }
@@ -152,9 +153,9 @@ func parseKeyValues(what string, list []string, checkValue func(string) []string
 	return out, nil
 }
 
-func validationError(what, text string, wrong []string) error {
-	if len(wrong) == 0 {
+func validationError(what, text string, problems []string) error {
+	if len(problems) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the %s %q is invalid: %s", what, text, wrong[0])
+	return fmt.Errorf("the %s %q is invalid: %s", what, text, problems[0])
 }

@@ -18,7 +18,9 @@ type Backoff struct {
 
 // Next returns the pause after a failure, in whole milliseconds.
 func (b *Backoff) Next() time.Duration {
-	if b.steps == nil { // wait.Backoff's jitter only lengthens a pause, so start at three quarters.
+	// Next must shorten a pause by up to a quarter, but wait.Backoff's jitter only lengthens it. So start from three
+	// quarters of the pause, and add up to a third of that.
+	if b.steps == nil {
 		b.steps = &wait.Backoff{Duration: b.First * 3 / 4, Cap: max(b.Longest*3/4, time.Millisecond), Factor: 2,
 			Jitter: 1.0 / 3, Steps: math.MaxInt}
 	}

@@ -11,11 +11,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// settleDNS moves the DNS condition to the end of want, because CLI commands show only the first bad condition.
+// settleDNS returns the wanted conditions with the DNS condition last. CLI commands show only the first failing
+// condition, so a DNS problem would otherwise hide other problems.
 //
-// The condition is Unknown while a new leader has not read the DNS records. In that case, settleDNS keeps the present
-// condition if it has the same generation. It does not keep a refusal based on --dns-domains (NotConfigured or
-// NotAllowed), because the new leader would already have reported the refusal if it still applied.
+// The wanted DNS condition is Unknown until a new leader has read the DNS records. Meanwhile, settleDNS uses the DNS
+// condition that the object already has, if it is for the same generation. The exceptions are the reasons NotConfigured
+// and NotAllowed: they depend on --dns-domains, not on the records, so the new leader would already have reported them
+// if they still applied.
 func settleDNS(want, present []metav1.Condition) []metav1.Condition {
 	i := slices.IndexFunc(want, func(c metav1.Condition) bool { return c.Type == record.ConditionDNS })
 	if i < 0 {

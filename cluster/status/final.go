@@ -10,8 +10,8 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 )
 
-// Ending describes why Fleetgate stops writing the statuses of objects. Without a final status, they would show their
-// last state forever.
+// Ending describes why Fleetgate stops writing the statuses of objects. It is used to write one final status, without
+// which the objects would show their last state forever.
 type Ending struct {
 	// Served means that the objects are still served. They then keep their addresses and their Accepted condition, from
 	// which other controllers derive DNS records.
@@ -21,8 +21,8 @@ type Ending struct {
 	Now         metav1.Time
 }
 
-// Final returns, as JSON, the final status to write for an object. It keeps the entries and conditions of other
-// controllers.
+// Final returns the last status to write for an object, given the object's present status. Both are JSON. It keeps the
+// entries and conditions of other controllers, and returns nil if the status needs no change.
 func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, error) {
 	end := func(conditions *[]metav1.Condition) { e.setFinalConditions(conditions, generation) }
 	switch kind {
@@ -85,7 +85,8 @@ func editStatus[T any](present []byte, change func(*T)) ([]byte, error) {
 	return json.Marshal(s)
 }
 
-// setFinalConditions replaces the conditions that report an object as working, such as Programmed.
+// setFinalConditions sets the Programmed conditions to Unknown if the object is still served. Otherwise it sets
+// Programmed, Accepted and Ready to False, and deletes Fleetgate's other conditions. It never adds a condition.
 func (e Ending) setFinalConditions(conditions *[]metav1.Condition, generation int64) {
 	last := metav1.Condition{Status: metav1.ConditionUnknown, Reason: "NotReported", Message: e.Message,
 		ObservedGeneration: generation, LastTransitionTime: e.Now}

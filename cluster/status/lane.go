@@ -9,20 +9,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// lane holds the pending status writes for one member cluster, as one mark per object. No code iterates over the marks.
-// Each mark is queued, or held by a worker, or idle until its timer fires or a fleet ACKs the index that the mark waits
-// for. Writer.mu guards all fields.
+// lane holds the pending status writes for one member cluster. It has one mark for each object whose status may need a
+// write. Each mark is either queued, or being processed by a worker, or idle until its timer fires or a fleet ACKs the
+// log index that the mark waits for. So the marks never need to be scanned. Writer.mu guards all fields.
 type lane struct {
 	dirty   map[record.Key]*mark
 	queue   queue
 	waiting map[string]*waiterHeap // by fleet
-	// reported holds the fleets that have waiters and whose proxies have reported since the last call of AckedIndex.
-	// The value is true if the fleet's rejections may have changed.
+	// reported holds the fleets whose ACKed index must be read again: objects wait for the fleet, and one of its
+	// proxies has sent a report since the last call of AckedIndex. The value is true if the set of resources that the
+	// fleet rejects may have changed.
 	reported map[string]bool
 	reports  reportCount
 	review   reviewQueue
 	wake     chan struct{}
-	until    time.Time // writes pause until then because the cluster is unreachable; zero if it is reachable
+	// the member cluster is unreachable, and writes are paused until this time; zero if it is reachable
+	until time.Time
 }
 
 // reportCount counts the reports received from proxies.
@@ -31,9 +33,9 @@ type reportCount struct {
 	rejections uint64 // reports that may have changed the set of rejected resources
 }
 
-func (c *reportCount) add(rejections bool) {
+func (c *reportCount) add(mayChangeRejections bool) {
 	c.all++
-	if rejections {
+	if mayChangeRejections {
 		c.rejections++
 	}
 }
@@ -43,28 +45,29 @@ type mark struct {
 	queuePosition
 	key        record.Key
 	due        bool
-	since      time.Time     // when due was set
-	fromReview bool          // only a review queued the object, and it has not changed since
-	busy       bool          // a worker is processing the object
-	waits      []*waiter     // the object is checked again when one of these waits ends
-	timer      *time.Timer   // queues the object if it is due, or else deletes the mark; may be nil
-	pace       *rate.Limiter // limits the rate of the object's writes
+	since      time.Time // when due was set
+	fromReview bool      // a background review queued the object, and the object has not changed since
+	busy       bool      // a worker is processing the object
+	waits      []*waiter // the object is checked again when any of these fleets ACKs the awaited index
+	// when it fires, the object is queued if due is set, or else the mark is deleted; may be nil
+	timer *time.Timer
+	pace  *rate.Limiter // limits the rate of the object's writes
 }
 
-// wait names a fleet and the index that the fleet must ACK.
+// wait is an ACK that an object's status waits for: the fleet's proxies must ACK this log index.
 type wait struct {
 	fleet string
 	index uint64
 }
 
-// waiter links a wait to the mark that is waiting.
+// waiter is an entry in a waiterHeap: an awaited ACK, and the mark of the object that awaits it.
 type waiter struct {
 	wait
 	mark      *mark
 	heapIndex int // position in the fleet's waiterHeap
 }
 
-// waiterHeap is a min-heap of the waiters for one fleet, ordered by index.
+// waiterHeap is a min-heap of the waiters for one fleet, ordered by the log index that they wait for.
 type waiterHeap []*waiter
 
 func (h *waiterHeap) Len() int           { return len(*h) }
@@ -93,8 +96,8 @@ func newLane() *lane {
 		wake: make(chan struct{}, 1), review: reviewQueue{wake: make(chan struct{}, 1)}}
 }
 
-// touch marks an object as due for a status check, and queues it. reviewed means that the caller is a background
-// review.
+// touch queues an object for a status check. reviewed is true if a background review found the status outdated, and
+// false if the object changed.
 func (l *lane) touch(k record.Key, now time.Time, reviewed bool) {
 	m := l.dirty[k]
 	if m == nil {
@@ -127,12 +130,13 @@ func (l *lane) enqueue(m *mark) {
 	signal(l.wake)
 }
 
-// await registers a mark as waiting for ACKs from fleets. seen is the report count from before the waits were computed.
-// If a report has arrived since, it may already have ended a wait, so the fleets are checked again.
+// await registers an object's mark as waiting for ACKs from fleets. seen is the value of l.reports.all from before the
+// waits were computed. A proxy's report that arrived since then may already hold an awaited ACK, so in that case the
+// fleets' ACKed indexes are read again.
 func (l *lane) await(m *mark, waits []wait, seen uint64) {
 	for _, x := range waits {
 		if seen != l.reports.all {
-			l.recheckFleet(x.fleet, false)
+			l.scheduleFleetRecheck(x.fleet, false)
 		}
 		if l.waiting[x.fleet] == nil {
 			l.waiting[x.fleet] = &waiterHeap{}
@@ -142,16 +146,17 @@ func (l *lane) await(m *mark, waits []wait, seen uint64) {
 	}
 }
 
-// noteReport records that a proxy of a fleet has sent a report.
-func (l *lane) noteReport(fleet string, rejections bool) {
-	l.reports.add(rejections)
+// noteReport records that a proxy of a fleet has sent a report. rejections is true if the report may have changed which
+// resources the fleet rejects.
+func (l *lane) noteReport(fleet string, mayChangeRejections bool) {
+	l.reports.add(mayChangeRejections)
 	if l.waiting[fleet] != nil {
-		l.recheckFleet(fleet, rejections)
+		l.scheduleFleetRecheck(fleet, mayChangeRejections)
 	}
 }
 
-func (l *lane) recheckFleet(fleet string, rejections bool) {
-	l.reported[fleet] = l.reported[fleet] || rejections
+func (l *lane) scheduleFleetRecheck(fleet string, mayChangeRejections bool) {
+	l.reported[fleet] = l.reported[fleet] || mayChangeRejections
 	signal(l.wake)
 }
 

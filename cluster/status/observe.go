@@ -10,9 +10,9 @@ import (
 
 var keyHashSeed = maphash.MakeSeed()
 
-// observe composes the status of an object and passes it to the Composed callback. The callback's status is built
-// without the object's current status, so it needs no access to the member cluster and has no entries of other
-// controllers.
+// observe returns the result of compose for an object, and also passes the status to the Composed callback. For the
+// callback, it builds the status as if the object had none yet. That needs no access to the member cluster, but leaves
+// out the entries of other controllers.
 func (w *Writer) observe(k record.Key) (composed, bool) {
 	if w.Composed == nil {
 		return w.compose(k)

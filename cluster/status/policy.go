@@ -26,7 +26,8 @@ func Policy(s assemble.PolicyStatus, now metav1.Time, present gatewayv1.PolicySt
 	return EnforcedPolicy(s, nil, now, present, ours)
 }
 
-// EnforcedPolicy is like Policy, but derives the Programmed condition from fleets, which is the result of Enforcements.
+// EnforcedPolicy is like Policy, but also sets each Gateway's Programmed condition from the ACKs of the Gateway's
+// proxies. The fleets argument holds those ACKs, as returned by Enforcements.
 func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, now metav1.Time,
 	present gatewayv1.PolicyStatus, ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
 	foreign := slices.DeleteFunc(slices.Clone(present.Ancestors),
@@ -47,8 +48,8 @@ func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, 
 		entry.Conditions = merge(before, want, now)
 		out.Ancestors = append(out.Ancestors, entry)
 	}
-	// Report the policy as unserved only if no other controller has an entry. Otherwise another installation serves the
-	// policy, or already reports it as unserved.
+	// Add an entry saying that no Gateway serves the policy, unless another controller has an entry. That controller
+	// either serves the policy, or already says that it is not served.
 	if u := s.Unserved; u != nil && len(foreign) == 0 {
 		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref,
 			ControllerName: gatewayv1.GatewayController(u.Controller)}
@@ -59,14 +60,15 @@ func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, 
 	return out
 }
 
-// truncateAncestors limits the entries to room. It prefers to keep the entries in which the policy is not enforced.
-func truncateAncestors(all []gatewayv1.PolicyAncestorStatus, room int) []gatewayv1.PolicyAncestorStatus {
-	for i := len(all) - 1; i >= 0 && len(all) > room; i-- {
+// truncateAncestors returns at most limit entries. It first drops the entries whose Programmed condition is not False,
+// so that Gateways that do not enforce the policy stay visible.
+func truncateAncestors(all []gatewayv1.PolicyAncestorStatus, limit int) []gatewayv1.PolicyAncestorStatus {
+	for i := len(all) - 1; i >= 0 && len(all) > limit; i-- {
 		if conditionOf(all[i].Conditions, "Programmed").Status != metav1.ConditionFalse {
 			all = slices.Delete(all, i, i+1)
 		}
 	}
-	return all[:min(len(all), room)]
+	return all[:min(len(all), limit)]
 }
 
 func ancestorConditions(present gatewayv1.PolicyStatus, entry gatewayv1.PolicyAncestorStatus) []metav1.Condition {
@@ -92,19 +94,20 @@ func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Con
 		for _, part := range e.Parts {
 			out[a.Gateway] = state.Converged(fleet, e.Index, part)
 			if !rejects || out[a.Gateway].Rejected != "" {
-				break // The parts' results differ only in their rejections.
+				break // Further parts would give the same counts. They are checked only to find a rejection.
 			}
 		}
 	}
 	return out
 }
 
-// policy composes the status of a policy. Unlike a route, a policy does not stay Programmed while proxies lag, because
-// the missing update may protect a new target or revoke a password.
+// policy composes the status of a policy. Unlike a route, a policy does not stay Programmed while proxies have not
+// ACKed its latest change, because that change may protect a new target or revoke a password.
 func (w *Writer) policy(k record.Key) (composed, bool) {
 	s, ok := w.State.Policy(k)
 	fleets := Enforcements(w.State, s)
-	// A policy is often created together with its targets and Secrets, so missing objects may arrive shortly.
+	// Mark the status as pending if objects are missing. A policy is often created together with its targets and
+	// Secrets, so they may arrive shortly.
 	out := composed{object: s.Object, pending: s.Unserved != nil,
 		build: func(present []byte, now metav1.Time) (any, error) {
 			var p gatewayv1.PolicyStatus

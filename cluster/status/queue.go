@@ -6,24 +6,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// queue is a fair queue of the objects to process. Every operation takes constant time.
+// queue is a fair queue of the objects whose statuses must be checked. Every operation takes constant time.
 //
-// A group is the objects of one kind in one namespace. Groups are served round-robin, and each group yields its newest
-// change first. A namespace with thousands of changes therefore delays neither other namespaces nor the Gateway that
-// counts its routes. A group that has not been served yet goes first. So while a cluster with thousands of routes is
-// being added, a route that a user has just written gets its status at once.
+// A group is the objects of one kind in one namespace. Groups take turns, so a namespace with thousands of changed
+// routes delays neither other namespaces nor the status of the Gateway that those routes attach to. Each group yields
+// its newest change first, and a group that has not had a turn yet goes first. So while a cluster with thousands of
+// routes is being added, a route that a user has just written gets its status at once.
 //
-// The oldest change and the backlog are also served periodically, so that newer changes cannot starve them.
+// To prevent starvation, pop periodically returns the oldest change instead, or an object that a background review has
+// queued.
 type queue struct {
-	groups     map[groupKey]*queueGroup
-	groupOrder list.List // holds *group; the front is served next
-	changes    list.List // holds *mark, oldest first
-	backlog    list.List // holds the *marks that only a review has queued, oldest first
-	popCount   int
+	groups        map[groupKey]*queueGroup
+	groupOrder    list.List // holds *queueGroup; the front is served next
+	changes       list.List // holds *mark, oldest first
+	reviewBacklog list.List // holds the *marks that only a review has queued, oldest first
+	popCount      int
 }
 
-// fairnessPeriod prevents starvation: of every fairnessPeriod pops, one serves the oldest change and one serves the
-// backlog.
+// fairnessPeriod prevents starvation: of every fairnessPeriod pops, one returns the oldest change, and one returns an
+// object that a background review has queued.
 const fairnessPeriod = 8
 
 type groupKey struct {
@@ -34,7 +35,7 @@ type groupKey struct {
 type queueGroup struct {
 	changes      list.List // holds *mark, newest first
 	orderElement *list.Element
-	served       bool // the group has been served since it was last empty
+	hadTurn      bool // the group has had a turn since it was last empty
 }
 
 // queuePosition holds a mark's elements in the lists of a queue. The zero value means that the mark is not queued.
@@ -46,7 +47,7 @@ func groupKeyOf(m *mark) groupKey { return groupKey{m.key.Namespace, m.key.Kind}
 func (q *queue) push(m *mark) {
 	if m.fromReview {
 		if m.queuePosition == (queuePosition{}) {
-			m.inBacklog = q.backlog.PushBack(m)
+			m.inBacklog = q.reviewBacklog.PushBack(m)
 		}
 		return
 	}
@@ -54,7 +55,7 @@ func (q *queue) push(m *mark) {
 		q.remove(m)
 	}
 	g := q.ensureGroup(groupKeyOf(m))
-	if !g.served {
+	if !g.hadTurn {
 		q.groupOrder.MoveToFront(g.orderElement)
 	}
 	if m.inGroup != nil {
@@ -80,14 +81,14 @@ func (q *queue) ensureGroup(k groupKey) *queueGroup {
 func (q *queue) pop() *mark {
 	var next *list.Element
 	switch turn := (q.popCount + 1) % fairnessPeriod; {
-	case q.changes.Len() == 0, turn == fairnessPeriod/2 && q.backlog.Len() > 0:
-		next = q.backlog.Front()
+	case q.changes.Len() == 0, turn == fairnessPeriod/2 && q.reviewBacklog.Len() > 0:
+		next = q.reviewBacklog.Front()
 	case turn == 0:
 		next = q.changes.Front()
 	default:
 		g := q.groupOrder.Front().Value.(*queueGroup)
 		q.groupOrder.MoveToBack(g.orderElement)
-		next, g.served = g.changes.Front(), true
+		next, g.hadTurn = g.changes.Front(), true
 	}
 	if next == nil {
 		return nil
@@ -100,7 +101,7 @@ func (q *queue) pop() *mark {
 
 func (q *queue) remove(m *mark) {
 	if m.inBacklog != nil {
-		q.backlog.Remove(m.inBacklog)
+		q.reviewBacklog.Remove(m.inBacklog)
 	} else {
 		g := q.groups[groupKeyOf(m)]
 		q.changes.Remove(m.inChanges)

@@ -8,22 +8,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A review is a background check that the statuses of unchanged objects are still correct. A new writer reviews all
-// objects, which takes a minute of CPU time per 100,000 objects, just when its predecessor's shards are being
-// recompiled. Reviews therefore check one object at a time, and the statuses of changed objects are written before the
-// corrections that reviews find.
+// A review is a background check that the statuses of unchanged objects are still correct. When a replica takes over
+// status writing, it reviews all objects, which takes a minute of CPU time per 100,000 objects. At the same time, the
+// shards of the previous writer are being recompiled. To leave CPU time for that, reviews check one object at a time.
+// The statuses of changed objects are written before the corrections that reviews find.
 
 // reviewTimeSlice is how long a review runs before it pauses.
 const reviewTimeSlice = 2 * time.Millisecond
 
-// reviewCPUDivisor limits all reviews together to 1/reviewCPUDivisor of a core. Work is measured in wall-clock time, so
-// reviews use less CPU while the cores are busy.
+// reviewCPUDivisor limits all reviews together to 1/reviewCPUDivisor of a core. A review pauses in proportion to the
+// wall-clock time that it has run, so it uses even less CPU while other work slows it down.
 const reviewCPUDivisor = 2
 
-// maxReviewPause caps the pause after a time slice that was long because a check blocked.
+// maxReviewPause caps the pause after a time slice. The pause grows with the slice, which is very long if a check
+// blocks.
 const maxReviewPause = time.Second
 
-// reviewQueue holds the objects of a lane that have not been reviewed yet.
+// reviewQueue holds the objects of one member cluster that await a background check of their status.
 type reviewQueue struct {
 	keys   []record.Key // a stack: the last key is reviewed first
 	queued map[record.Key]bool
@@ -33,10 +34,10 @@ type reviewQueue struct {
 // Review schedules a background check of the objects' statuses. The objects are checked in the order of keys, and
 // before the objects of earlier calls. Use Touch for objects that have changed.
 func (w *Writer) Review(keys []record.Key) {
-	const atOnce = 1024 // keys added per lock acquisition, so that Touch is not blocked for long
-	for ; len(keys) > 0; keys = keys[:max(0, len(keys)-atOnce)] {
+	const batchSize = 1024 // keys added per lock acquisition, so that Touch is not blocked for long
+	for ; len(keys) > 0; keys = keys[:max(0, len(keys)-batchSize)] {
 		w.mu.Lock()
-		for i := len(keys) - 1; i >= max(0, len(keys)-atOnce); i-- {
+		for i := len(keys) - 1; i >= max(0, len(keys)-batchSize); i-- {
 			w.laneOf(keys[i].Cluster).review.add(keys[i])
 		}
 		w.mu.Unlock()
@@ -66,7 +67,7 @@ func (w *Writer) nextToReview(r *reviewQueue) (k record.Key, ok bool) {
 	return k, true
 }
 
-// runReviews reviews the objects of one lane until ctx ends.
+// runReviews checks the statuses of the objects in one member cluster's review queue, until ctx ends.
 func (w *Writer) runReviews(ctx context.Context, l *lane) {
 	for {
 		select {
@@ -75,13 +76,13 @@ func (w *Writer) runReviews(ctx context.Context, l *lane) {
 		case <-l.review.wake:
 		}
 		w.reviewing.Add(1)
-		w.reviewAll(ctx, l)
+		w.reviewQueuedObjects(ctx, l)
 		w.reviewing.Add(-1)
 	}
 }
 
-// reviewAll reviews objects until none is left or ctx ends.
-func (w *Writer) reviewAll(ctx context.Context, l *lane) {
+// reviewQueuedObjects reviews objects until none is left or ctx ends.
+func (w *Writer) reviewQueuedObjects(ctx context.Context, l *lane) {
 	for began := time.Now(); ctx.Err() == nil; runtime.Gosched() {
 		k, ok := w.nextToReview(&l.review)
 		if !ok {
@@ -103,9 +104,11 @@ func (w *Writer) reviewAll(ctx context.Context, l *lane) {
 	}
 }
 
-// isUpToDate reports whether an object has the correct status and is waiting for nothing.
+// isUpToDate reports whether an object needs no further work: its status is correct, and it waits for neither an ACK
+// nor a finalizer change.
 func (w *Writer) isUpToDate(ctx context.Context, k record.Key) (settled bool) {
-	defer func() { _ = recover() }() // A worker will hit the same panic and report it.
+	// After a panic the result is false, so a worker gets the object, hits the same panic and reports it.
+	defer func() { _ = recover() }()
 	want, known := w.observe(k)
 	src := w.State.Source(k.Cluster)
 	if !known || src == nil {

@@ -22,8 +22,8 @@ type Action struct {
 	Kind, Name string // the subject of the action, such as a Replica
 }
 
-// KindAction is the kind in the key of an action's history entry. No record has this kind. The key needs a kind because
-// a key with only a cluster marks the cluster's removal.
+// KindAction is the kind in the key of an action's history entry. No record has this kind. It cannot be left empty,
+// because a history entry whose key names only a cluster means that the cluster was removed.
 const KindAction record.Kind = "action"
 
 // actionDedupWindow is the number of recent history entries that are searched for a duplicate of an action.

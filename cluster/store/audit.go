@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// damageError describes corruption in the file. It matches ErrCorrupt, but its text omits the recovery advice for a
-// running replica.
+// damageError describes corruption in the store's file. It matches ErrCorrupt in errors.Is. Unlike the errors that
+// corrupt returns, its text has no advice on how to recover a running replica.
 type damageError string
 
 func (d damageError) Error() string      { return string(d) }
@@ -30,9 +30,10 @@ func asDamageError(err error) error {
 	return err
 }
 
-// checkRetryingEIO runs a check of the file at path. It reports an I/O error as damage only if the check fails again
-// after a test write to the volume has succeeded. Otherwise the whole volume may be temporarily unavailable, possibly
-// along with the volumes of the other replicas.
+// checkRetryingEIO calls check, which reads the file at path. After an I/O error (EIO), it makes a test write to the
+// same volume and calls check again. It reports the error as damage only if the write succeeds and check fails again.
+// If the write fails, the file may be intact: the whole volume may be temporarily unavailable, possibly along with the
+// volumes of the other replicas.
 func checkRetryingEIO(path string, check func() error) error {
 	err := check()
 	if !errors.Is(err, syscall.EIO) {
@@ -48,8 +49,8 @@ func checkRetryingEIO(path string, check func() error) error {
 	return err
 }
 
-// withAdvice adds the file's path to an audit error, and recovery advice if the file is corrupt.
-func withAdvice(path string, err error) error {
+// wrapAuditError adds the file's path to an audit error, and recovery advice if the file is corrupt.
+func wrapAuditError(path string, err error) error {
 	switch {
 	case errors.Is(err, ErrCorrupt):
 		return corrupt(fmt.Sprintf("%s: %v", path, err))
@@ -59,7 +60,7 @@ func withAdvice(path string, err error) error {
 	return nil
 }
 
-// auditFile audits a file that is not being written.
+// auditFile checks all buckets of a store file for damage. The file must not be written in the meantime.
 func auditFile(f io.ReaderAt) error {
 	tree, err := boltfile.Read(f)
 	if err != nil {
@@ -68,14 +69,15 @@ func auditFile(f io.ReaderAt) error {
 	if tree.Tx <= 1 { // bbolt has created the file, but nothing has been written to it.
 		return asDamageError(tree.Walk(func(string, uint64) boltfile.Visitor { return nil }))
 	}
-	tree.Parallel = true // A caller is waiting for the result.
+	tree.Parallel = true // Use several cores, because the caller is blocked until the audit ends.
 	return audit(tree, allBuckets)
 }
 
-// audit checks the pages and values of the given buckets, and compares them with the inventory. It returns a
-// damageError, ErrNewer or a system error. It does not use bbolt, because bbolt must never read a damaged page.
+// audit checks the given buckets for damage: their pages must be well formed, and their values must match their
+// checksums and the per-bucket sums in the inventory. It returns a damageError, ErrNewer or a system error. It parses
+// the file without bbolt, because bbolt must never read a damaged page.
 func audit(tree boltfile.Tree, buckets [][]byte) error {
-	inv, err := auditMeta(tree) // Check meta first, because a newer layout would look like damage.
+	inv, err := auditMeta(tree) // Check the meta bucket first: a newer release's file would otherwise look damaged.
 	if err != nil {
 		return asDamageError(err)
 	}
@@ -115,9 +117,9 @@ func includes(buckets [][]byte, name string) bool {
 	return slices.ContainsFunc(buckets, func(b []byte) bool { return string(b) == name })
 }
 
-// auditBucketNames checks that exactly the expected buckets exist. Unless all is set, the buckets that were added after
-// the first release may be missing. That is allowed in a file without a current inventory.
-func auditBucketNames(names []string, all bool) error {
+// auditBucketNames checks that exactly the expected buckets exist. If requireAll is false, the buckets that were added
+// after the first release may be missing, as they may be in a file without a current inventory.
+func auditBucketNames(names []string, requireAll bool) error {
 	for _, name := range names {
 		if !includes(allBuckets, name) {
 			return damageError(fmt.Sprintf("the store has an unknown bucket %q", name))
@@ -125,14 +127,15 @@ func auditBucketNames(names []string, all bool) error {
 	}
 	for _, b := range allBuckets {
 		later := bytes.Equal(b, bucketMembers) || bytes.Equal(b, bucketHistory)
-		if !slices.Contains(names, string(b)) && (all || !later) {
+		if !slices.Contains(names, string(b)) && (requireAll || !later) {
 			return damageError(fmt.Sprintf("the store has no bucket %q", b))
 		}
 	}
 	return nil
 }
 
-// auditMeta checks the meta bucket. It returns the inventory if that is current, and nil otherwise.
+// auditMeta checks the meta bucket. It returns the inventory if the file's newest transaction wrote it, and nil
+// otherwise.
 func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	values, sequence, err := metaOf(tree)
 	if err != nil {
@@ -164,8 +167,9 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	return &inv, nil
 }
 
-// auditMetaKeys checks the meta bucket of a file that has no current inventory. In other files, the inventory's sum
-// covers the meta values, including any that a later release has added.
+// auditMetaKeys checks that the meta bucket has only known keys, and that the applied index matches its checksum. It is
+// for files without a current inventory. Where there is one, its sum already covers all meta values, including any that
+// a later release has added.
 func auditMetaKeys(values map[string][]byte) error {
 	for k, v := range values {
 		switch k {

@@ -23,11 +23,12 @@ func (m *memory) drains() (out []record.Drain) {
 	return out
 }
 
-// announceDrains adds all drains to the step's event. It is called after a drain has changed.
+// announceDrains puts the current drains of all clusters into the event that the store publishes for this log entry. It
+// is called after a drain has changed.
 func (st *step) announceDrains() { st.event.DrainsMoved, st.event.Drains = true, st.m.drains() }
 
-// copyDrains replaces the drains in an edge replica's copy of the store. In a copy, a cluster's entry holds only its
-// drain.
+// copyDrains replaces the drains in an edge replica's copy of the store. There, a member cluster's entry holds nothing
+// but its drain, so whole entries are deleted and rewritten.
 func (st *step) copyDrains(drains []record.Drain) error {
 	old := st.m.drains()
 	if slices.Equal(old, drains) {

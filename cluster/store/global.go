@@ -28,7 +28,8 @@ func (st *step) global(c *GlobalCommand) (Result, error) {
 	return Result{}, st.setUnsharded(k, c.Payload)
 }
 
-// relabel copies a member cluster's changed labels into a record, so that the assembler sees them in log order.
+// relabel writes a member cluster's labels to a record if they have changed. The assembler reads records, so it then
+// sees the labels in log order with all other changes.
 func (st *step) relabel(old, next Cluster) error {
 	if maps.Equal(old.Labels, next.Labels) {
 		return nil
@@ -40,7 +41,8 @@ func (st *step) relabel(old, next Cluster) error {
 	return st.setUnsharded(Key{Kind: record.KindCluster, Name: next.Name}, payload)
 }
 
-// setUnsharded writes a record that belongs to no member cluster, or deletes it if the payload is nil.
+// setUnsharded writes a record that belongs to no member cluster, and so to no shard. It deletes the record if the
+// payload is nil.
 func (st *step) setUnsharded(k Key, payload []byte) error {
 	old, err := st.get(k)
 	switch {

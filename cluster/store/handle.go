@@ -21,20 +21,21 @@ import (
 // the map, the file can grow without waiting for readers to finish.
 const initialMmapSize = 1 << 30
 
-// handle is an open store file and a count of its readers. It is closed only after the last reader finishes, so that a
-// restore blocks no reader. (bbolt's own Close waits for readers, and blocks new readers in the meantime.)
+// handle is an open store file and a count of its readers. When a restore replaces the file, the old handle is closed
+// only after its last reader finishes, so the restore blocks no reader. (bbolt's own Close waits for readers, and
+// blocks new readers in the meantime.)
 type handle struct {
-	db            *bolt.DB
-	file          *os.File // the file of db; db closes it
-	pageSize      uint64
-	lastCommitted atomic.Uint64 // ID of the newest transaction that this process has seen
-	readers       sync.WaitGroup
+	db                *bolt.DB
+	file              *os.File // the file of db; db closes it
+	pageSize          uint64
+	lastCommittedTxID atomic.Uint64 // ID of the newest transaction that this process has seen
+	readers           sync.WaitGroup
 }
 
 // openFile audits and opens a store file. It creates the file if it does not exist.
 func openFile(path string) (*handle, error) {
 	if err := checkRetryingEIO(path, func() error { return auditPath(path) }); err != nil {
-		return nil, withAdvice(path, err)
+		return nil, wrapAuditError(path, err)
 	}
 	h := &handle{}
 	open := func(name string, flag int, mode os.FileMode) (f *os.File, err error) {
@@ -67,7 +68,7 @@ func auditPath(path string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	return whileLocked(f, func() error { return withMmap(f, info.Size(), auditFile) })
+	return withSharedFileLock(f, func() error { return withMmap(f, info.Size(), auditFile) })
 }
 
 // createBuckets creates the buckets that are missing from a new or older file. It writes nothing if none is missing.
@@ -99,16 +100,17 @@ func createBuckets(db *bolt.DB) error {
 
 // view runs a read transaction.
 func (h *handle) view(f func(*bolt.Tx) error) error {
-	committed := h.lastCommitted.Load()
-	return h.db.View(func(tx *bolt.Tx) error { return h.runGuarded(tx, committed, f) })
+	committed := h.lastCommittedTxID.Load()
+	return h.db.View(func(tx *bolt.Tx) error { return h.runDetectingDamage(tx, committed, f) })
 }
 
-// update runs f in a write transaction, and then writes the inventory. f must apply its changes to both the file and m.
+// update runs f in a write transaction, and then writes the inventory from the sums in the in-memory state m. So f must
+// apply each change to both the file and m.
 func (h *handle) update(m *memory, f func(*bolt.Tx) error) error {
 	var id uint64
 	err := h.db.Update(func(tx *bolt.Tx) error {
 		id = txID(tx)
-		return h.runGuarded(tx, h.lastCommitted.Load(), func(tx *bolt.Tx) error {
+		return h.runDetectingDamage(tx, h.lastCommittedTxID.Load(), func(tx *bolt.Tx) error {
 			if err := f(tx); err != nil {
 				return err
 			}
@@ -116,23 +118,27 @@ func (h *handle) update(m *memory, f func(*bolt.Tx) error) error {
 		})
 	})
 	if err == nil {
-		h.lastCommitted.Store(id)
+		h.lastCommittedTxID.Store(id)
 	}
 	return err
 }
 
-// runGuarded runs f, and returns ErrCorrupt if bbolt meets a damaged page. After a damaged meta page, bbolt silently
-// falls back to a transaction older than committed. On other damaged pages it panics. A bug also panics, and replacing
-// the store would not fix a bug, so runGuarded panics again unless an audit finds damage.
-func (h *handle) runGuarded(tx *bolt.Tx, committed uint64, f func(*bolt.Tx) error) (err error) {
+// runDetectingDamage runs f, and returns ErrCorrupt if bbolt meets a damaged page.
+//
+// If a meta page is damaged, bbolt silently falls back to the previous transaction. runDetectingDamage detects that by
+// comparing tx with committedTxID, the newest transaction that is known to be committed.
+//
+// On other damaged pages, bbolt panics. runDetectingDamage then audits the file. If the audit finds no damage, the
+// panic is a bug, which replacing the store would not fix, so runDetectingDamage panics again.
+func (h *handle) runDetectingDamage(tx *bolt.Tx, committedTxID uint64, f func(*bolt.Tx) error) (err error) {
 	tree := h.treeOf(tx)
-	if tree.Tx < committed {
+	if tree.Tx < committedTxID {
 		return corrupt(h.file.Name() + ": the last transaction is lost")
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			if err = withAdvice(h.file.Name(), audit(tree, allBuckets)); err == nil {
+			if err = wrapAuditError(h.file.Name(), audit(tree, allBuckets)); err == nil {
 				panic(p)
 			}
 		}
@@ -154,16 +160,17 @@ func (h *handle) treeOf(tx *bolt.Tx) boltfile.Tree {
 
 // verify audits the file as a transaction sees it.
 func (h *handle) verify(tx *bolt.Tx) error {
-	path := filepath.Join(filepath.Dir(h.file.Name()), FileName) // A received snapshot was renamed after opening.
-	return withAdvice(path, checkRetryingEIO(path, func() error { return audit(h.treeOf(tx), allBuckets) }))
+	// h.file.Name() is outdated if the file came as a snapshot, and was renamed after opening.
+	path := filepath.Join(filepath.Dir(h.file.Name()), FileName)
+	return wrapAuditError(path, checkRetryingEIO(path, func() error { return audit(h.treeOf(tx), allBuckets) }))
 }
 
-// load rebuilds the in-memory state with one scan of the file. If an earlier release wrote the file, load adds an
-// inventory.
+// load rebuilds the in-memory state with one scan of the file. If the file has no current inventory, because an earlier
+// release wrote it, load writes one.
 func (h *handle) load(opts Options) (*memory, error) {
 	m, stamped := newMemory(), false
 	err := h.view(func(tx *bolt.Tx) error {
-		h.lastCommitted.Store(txID(tx))
+		h.lastCommittedTxID.Store(txID(tx))
 		stamped = hasInventory(tx)
 		return m.read(tx, opts)
 	})

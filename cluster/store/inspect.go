@@ -28,7 +28,7 @@ type Summary struct {
 // Inspect reads and decodes every value in a store file, and never writes to the file. It may return ErrInUse, ErrNewer
 // or ErrCorrupt. It also works on a file that has been unlinked.
 func Inspect(f *os.File) (s Summary, err error) {
-	err = whileLocked(f, func() error {
+	err = withSharedFileLock(f, func() error {
 		if err := auditFile(f); err != nil {
 			return err
 		}
@@ -39,9 +39,9 @@ func Inspect(f *os.File) (s Summary, err error) {
 
 var errLocked = fmt.Errorf("%w; stop that process first, or choose another --data-dir", ErrInUse)
 
-// whileLocked calls read under a shared lock, so that no process has the file open for writing. Like bbolt, it waits up
-// to a second for the lock.
-func whileLocked(f *os.File, read func() error) error {
+// withSharedFileLock calls read while it holds a shared flock on f, which ensures that no process has the file open for
+// writing. Like bbolt, it waits up to a second for the lock.
+func withSharedFileLock(f *os.File, read func() error) error {
 	const tries = 20
 	for try := 0; ; try++ {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)

@@ -10,23 +10,25 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// A value's checksum cannot reveal that a value is missing. So every transaction also writes an inventory, which holds
-// a sum over the keys and values of each bucket.
+// A value's checksum cannot reveal that a value is missing. So every transaction also writes an inventory, which holds,
+// for each bucket, the sum of the hashes of its entries.
 //
-// Earlier releases ignore the inventory, so their writes leave it stale. The inventory therefore records its
-// transaction ID, and is current only while that transaction is the file's newest. The meta bucket's sequence number
-// repeats the ID on another page, so that no single fault can make a current inventory look absent or stale.
+// Earlier releases ignore the inventory, so their writes leave it stale. The inventory therefore records the ID of the
+// transaction that wrote it, and is current only while that transaction is the file's newest. The same ID is also
+// stored as the meta bucket's sequence number, which is on another page. A single fault cannot change both, so it
+// cannot make a current inventory look absent or stale.
 
 var metaInventory = []byte("checksums")
 
-// inventory is the value stored under the key metaInventory. Readers ignore unknown fields.
+// inventory holds a checksum for each bucket, and is stored under the key metaInventory. Unknown fields are ignored
+// when it is decoded.
 type inventory struct {
 	Tx    uint64
-	Level int // distinguishes a store of a newer release from a store with a damaged format level
+	Level int // a second copy of the format level, to tell a newer release's level from a damaged one
 	Sums  []uint64
 }
 
-// allBuckets lists the buckets in the order of their sums.
+// allBuckets lists all buckets. A bucket's position in this list is also its position in the inventory's sums.
 var allBuckets = append([][]byte{bucketMeta}, dataBuckets...)
 
 // sums holds, for each bucket in allBuckets, the sum of the hashes of its entries. Changing an entry costs one
@@ -38,8 +40,9 @@ func bucketIndex(bucket []byte) int {
 	return slices.IndexFunc(allBuckets, func(b []byte) bool { return bytes.Equal(b, bucket) })
 }
 
-// hashEntry returns the FNV-1a hash of a key and its value's checksum, or 0 for an entry that the sums exclude. The
-// sums are stored, so this function must never change.
+// hashEntry returns the FNV-1a hash of a key and its value's checksum. It returns 0 for a nil value and for the
+// inventory itself, so they do not affect a bucket's sum. Store files hold sums of these hashes, so this function must
+// never change.
 func hashEntry(bucket int, key, value []byte) uint64 {
 	if value == nil || bucket == 0 && bytes.Equal(key, metaInventory) {
 		return 0
@@ -111,7 +114,7 @@ func (s *sums) writeInventory(tx *bolt.Tx, level int) error {
 // values local to the replica.
 func (s *sums) contents(level int) string { return contentHash(fmt.Append(nil, level, s[1:])) }
 
-// hasInventory reports whether the file has a current inventory.
+// hasInventory reports whether the file has a current inventory: one that its newest transaction wrote.
 func hasInventory(tx *bolt.Tx) bool { return tx.Bucket(bucketMeta).Sequence() == txID(tx) }
 
 func txID(tx *bolt.Tx) uint64 { return uint64(tx.ID()) } //nolint:gosec // it is positive
@@ -139,8 +142,9 @@ func rewriteFile(db *bolt.DB, change func(*bolt.Tx) error) error {
 	})
 }
 
-// ContentsAt is like HashAt, but hashes the values in the store rather than the changes that produced them. The hash
-// differs between replicas if a replica lost a value before it had an inventory.
+// ContentsAt returns a hash of the values that the store held at a log index, or "" if that hash is not known. HashAt,
+// in contrast, hashes the changes that produced the values. So only this hash reveals that a replica lost a value
+// before its file had an inventory.
 func (s *Store) ContentsAt(index uint64) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -18,14 +18,14 @@ type LevelCommand struct {
 	Level int
 }
 
-// Level returns the format level of the state.
+// Level returns the group's format level, as of the last applied entry.
 func (s *Store) Level() int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.mem.level
 }
 
-// CheckLevel returns ErrLevel if a group at the given format level must not write the command. Commands that set the
+// CheckLevel returns ErrLevel if the command needs a higher format level than the given one. Commands that set the
 // level are exempt, because their proposer ensures that all replicas can read them.
 func (c Command) CheckLevel(level int) error {
 	if c.Level != nil || c.Bootstrap != nil || level >= format.Newest {
@@ -47,7 +47,8 @@ func (c Command) CheckLevel(level int) error {
 	return nil
 }
 
-// levelForEarlierOp returns the lowest format level at which an operation of kind record.KindEarlier takes effect.
+// levelForEarlierOp returns the format level that is needed to replace an earlier content of a record. k is the key of
+// that operation, and has the kind record.KindEarlier.
 func levelForEarlierOp(k Key) int {
 	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
 		return format.EarlierListeners

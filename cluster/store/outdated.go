@@ -11,25 +11,26 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// restoredOriginPrefix is prepended to the Origin of a cluster that is restored from a backup. The object or file that
-// declared the cluster may have been lost with the installation, and its absence must not remove the cluster.
+// restoredOriginPrefix is prepended to the Origin of a member cluster that is restored from a backup. The object or
+// file that declared the cluster may have been lost with the old installation. The prefix detaches the cluster from
+// that declaration, whose absence would otherwise remove the cluster.
 const restoredOriginPrefix = "the backup of "
 
-// Reclaims reports whether a registration from origin may take over a cluster that was restored from a backup. An empty
-// origin means a manual registration.
+// Reclaims reports whether c was restored from a backup and may be registered again from origin. That is allowed for
+// the origin that first registered it, and for a manual registration, whose origin is empty.
 func (c Cluster) Reclaims(origin string) bool {
 	was, restored := strings.CutPrefix(c.Origin, restoredOriginPrefix)
 	return restored && (origin == was || origin == "")
 }
 
-// MarkOutdated prepares the store in dir, which comes from a backup, for a group whose proxies have newer
-// configuration. No process may have the store open.
+// MarkOutdated prepares the store in dir, which comes from a backup, for a group whose proxies have newer configuration
+// than the backup. No process may have the store open.
 //
-// It clears Shard.Complete everywhere, so proxies keep their listeners, routes and clusters until their member cluster
-// has been read again. Endpoints and secrets are served even before then, so it deletes their records. It also deletes
-// the backend records, which would be served without endpoints. The first sweep recompiles all deleted records.
-// Finally, it deletes the states of provisioned fleets, whose pods and addresses are unknown until the leader has seen
-// them.
+// It clears Complete on all shards, so proxies keep their Envoy listeners, routes and clusters until their member
+// cluster has been read again. Endpoints and secrets would be served even before then, so it deletes their records. It
+// also deletes the backend records, which would be served without endpoints. The deleted records are compiled again
+// when their member cluster is first read. Finally, it deletes the states of provisioned fleets, whose pods and
+// addresses are unknown until the leader has seen them.
 func MarkOutdated(dir string) error {
 	h, err := openFile(filepath.Join(dir, FileName))
 	if err != nil {
@@ -45,7 +46,7 @@ func MarkOutdated(dir string) error {
 	return nil
 }
 
-// releaseShards clears the owner of every shard, and marks the shard as not swept.
+// releaseShards clears the owner of every shard, and marks the shard as not yet compared with its member cluster.
 func releaseShards(tx *bolt.Tx) error {
 	return changeAll(tx, bucketShards, func(r *Shard) bool {
 		r.Owner, r.Next, r.Placed, r.Swept, r.Complete = "", "", "", false, false
@@ -53,9 +54,9 @@ func releaseShards(tx *bolt.Tx) error {
 	})
 }
 
-// detachClusters detaches the registered clusters from the objects or files that declared them. For clusters from the
-// replicas' configuration, it forgets the identities, because the new installation may run in another home cluster.
-// Drains and labels are kept.
+// detachClusters detaches the registered clusters from the objects or files that declared them. For a cluster that
+// comes from the replicas' configuration instead, it forgets which Kubernetes cluster the name stood for, because the
+// new installation may run in a different one. Drains and labels are kept.
 func detachClusters(tx *bolt.Tx) error {
 	return changeAll(tx, bucketMembers, func(c *Cluster) bool {
 		if c.Origin != "" {

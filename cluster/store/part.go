@@ -16,11 +16,12 @@ import (
 // perClusterBuckets lists the buckets whose keys begin with a member cluster.
 var perClusterBuckets = [][]byte{bucketRecords, bucketEndpoints, bucketPins}
 
-// partSum is one cluster's share of the inventory sums. It is computed once the opened file has passed its audit, and
-// every later write updates it.
+// partSum is the sum of the hashes of one member cluster's entries in perClusterBuckets. It is computed once the opened
+// file has passed its audit, and every later write updates it.
 type partSum struct {
-	now         uint64
-	changedInTx uint64 // the last transaction that changed the sum; readers may not see it yet
+	now uint64
+	// ID of the last transaction that changed the sum; older read transactions do not see that change
+	changedInTx uint64
 	previous    uint64 // the sum before that transaction
 }
 
@@ -32,7 +33,7 @@ func (p partSum) visibleTo(tx *bolt.Tx) uint64 {
 	return p.now
 }
 
-// countParts computes the sums of all clusters from the file. It decodes no value.
+// countParts computes the partSum of every member cluster by scanning the file. It decodes no value.
 func (m *memory) countParts(tx *bolt.Tx) {
 	for _, name := range perClusterBuckets {
 		at, cursor := bucketIndex(name), tx.Bucket(name).Cursor()
@@ -90,8 +91,9 @@ func readClusterRecords(tx *bolt.Tx, cluster string) (all []*Record, err error) 
 	return all, nil
 }
 
-// indexCluster adds a cluster's records to the in-memory index, unless the cluster is already indexed. A cluster is
-// always indexed before any change that affects the index, so the records are valid no matter when they were read.
+// indexCluster adds a cluster's records to the in-memory index, unless the cluster is already indexed. The records may
+// come from an older read transaction: any change since then that affects the index would have indexed the cluster
+// first.
 func (m *memory) indexCluster(cluster string, all []*Record) {
 	if !m.unindexed[cluster] {
 		return
@@ -103,7 +105,8 @@ func (m *memory) indexCluster(cluster string, all []*Record) {
 	}
 }
 
-// needIndex ensures that a cluster is indexed before the step reads or changes its records.
+// needIndex ensures that a member cluster's records are in the in-memory index. It must be called before a log entry
+// reads or changes them.
 func (st *step) needIndex(cluster string) error {
 	if !st.m.unindexed[cluster] {
 		return nil
@@ -118,17 +121,17 @@ func (st *step) needIndex(cluster string) error {
 	return err
 }
 
-// needsNoIndex reports whether an operation can be applied without the index, judging by the operation alone. That is
-// true for a write of endpoints, which refer to no other record.
-func needsNoIndex(op Op) bool {
+// canApplyWithoutIndex reports whether an operation can be applied without the in-memory index of its cluster's
+// records, judging by the operation alone. That is true for a write of endpoints that refer to no other record.
+func canApplyWithoutIndex(op Op) bool {
 	return op.Key.Kind == record.KindEndpoints && op.Content != nil && len(op.Content.Refs) == 0
 }
 
-// spareIndex preloads an endpoints record, so that the step can replace it without indexing its cluster. A restarted
-// replica replays endpoint changes for most clusters, and would otherwise decode all their records before it has caught
-// up.
+// spareIndex reads the endpoints record that op replaces into st.seen, so that applying op does not add the whole
+// member cluster to the in-memory index. A restarted replica replays endpoint changes for most clusters, and would
+// otherwise decode all their records before it has caught up.
 func (st *step) spareIndex(op Op) {
-	if _, seen := st.seen[op.Key]; seen || !st.m.unindexed[op.Key.Cluster] || !needsNoIndex(op) {
+	if _, seen := st.seen[op.Key]; seen || !st.m.unindexed[op.Key.Cluster] || !canApplyWithoutIndex(op) {
 		return
 	}
 	if r, err := readRecord(st.tx, op.Key); err == nil && r != nil && len(slices.Collect(r.Refs())) == 0 {
@@ -136,8 +139,8 @@ func (st *step) spareIndex(op Op) {
 	}
 }
 
-// Prepare indexes the clusters whose records the given entries change. Apply would index them too, but would block
-// readers while doing so.
+// Prepare builds the in-memory index for the member clusters whose records the given log entries change. Apply would
+// build it too, but would block readers while doing so.
 func (s *Store) Prepare(entries []Entry) {
 	for _, e := range entries {
 		s.mu.RLock()
@@ -147,14 +150,14 @@ func (s *Store) Prepare(entries []Entry) {
 			return
 		}
 		c, err := DecodeCommand(e.Data)
-		if err == nil && c.Put != nil && slices.ContainsFunc(c.Put.Ops, func(op Op) bool { return !needsNoIndex(op) }) {
+		if err == nil && c.Put != nil && slices.ContainsFunc(c.Put.Ops, func(op Op) bool { return !canApplyWithoutIndex(op) }) {
 			s.needIndex(c.Put.Ops[0].Key.Cluster)
 		}
 	}
 }
 
-// needIndex ensures that a cluster is indexed for a reader. If indexing fails, the index lacks the cluster's records.
-// Watch then reports the damage, and no change to the cluster is applied.
+// needIndex ensures that a member cluster's records are in the in-memory index before a caller reads it. If the records
+// are damaged, they stay out of the index. Watch then reports the damage, and no change to the cluster is applied.
 func (s *Store) needIndex(cluster string) {
 	lacks := func() bool {
 		s.mu.RLock()
@@ -177,7 +180,8 @@ func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uin
 	clusters := slices.Compact([]string{"", cluster})
 	err = s.withHandle(func(h *handle) error {
 		return h.view(func(tx *bolt.Tx) error {
-			// The sums may belong to a later state, so a mismatch needs a full audit.
+			// The in-memory sums may be newer than tx, so a mismatch does not prove damage. Audit the whole file to be
+			// sure.
 			if !s.areClustersIntact(h, tx, clusters) {
 				if err := h.verify(tx); err != nil {
 					return err
@@ -199,7 +203,8 @@ func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uin
 	return index, err
 }
 
-// areClustersIntact reports whether the meta bucket and the values of the given clusters match the inventory.
+// areClustersIntact reports whether the meta bucket passes its audit, and the values of the given clusters match their
+// checksums and in-memory sums.
 func (s *Store) areClustersIntact(h *handle, tx *bolt.Tx, clusters []string) bool {
 	var want []partSum
 	s.mu.RLock()
@@ -214,7 +219,8 @@ func (s *Store) areClustersIntact(h *handle, tx *bolt.Tx, clusters []string) boo
 	return ok
 }
 
-// visitClusterRecords calls f for each record of a cluster. The caller must have checked the cluster's values.
+// visitClusterRecords calls f for each record of a cluster, and indexes the cluster. The caller must have checked the
+// cluster's values for damage.
 func (s *Store) visitClusterRecords(tx *bolt.Tx, cluster string, f func(Change) error) error {
 	pinned := newMemory()
 	err := eachFrom(tx, bucketPins, appendPart(nil, cluster), nil, func(_ []byte, p *Pin) { pinned.setPin(*p, true) })

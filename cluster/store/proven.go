@@ -8,21 +8,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A record's Prev is served instead of Cur in two cases. While Cur waits for other records, Prev must be the content
-// that was served last, or proxies would regress to older configuration. Once proxies reject Cur, Prev must be a
-// content that they have accepted. After rapid edits these can be two different contents. So a record keeps the last
-// accepted content as Proven, and a pin promotes Proven to Prev.
+// A record's previous content (Prev) is served instead of its newest content (Cur) in two cases:
+//
+//   - Cur refers to records that do not exist yet. Prev must then be the content that was served last, or proxies would
+//     regress to older configuration.
+//
+//   - Proxies have rejected Cur. Prev must then be a content that they have accepted.
+//
+// After rapid edits these can be two different contents. So a record also keeps the last accepted content, as Proven.
+// When a rejection is stored (as a Pin), Proven becomes Prev.
 //
 // Only the leader knows which contents proxies have accepted. It adds this to each command as Command.Accepted, so all
 // replicas reach the same decision without extra log entries.
 
-// KeepsProven reports whether records of a kind keep a Proven content. Only the kinds whose earlier contents are
-// updated when a grant is revoked do so. Secrets do not, because an older secret could restore a revoked password.
+// KeepsProven reports whether records of a kind keep the last content that proxies accepted (Record.Proven). That is
+// safe only for kinds whose earlier contents are recompiled when a grant is revoked. Secrets keep none, because an
+// older secret could restore a revoked password.
 func KeepsProven(kind record.Kind) bool {
 	return kind == record.KindRoute || kind == record.KindGateway || kind == record.KindListenerSet
 }
 
-// acceptedAt returns Command.Accepted for the command's i-th record, or 0 if it is unknown.
+// acceptedAt returns the log index up to which proxies have accepted the command's i-th record (see Command.Accepted),
+// or 0 if it is unknown.
 func (st *step) acceptedAt(i int) uint64 {
 	if i < len(st.accepted) {
 		return st.accepted[i]
@@ -48,7 +55,7 @@ func (st *step) succeed(next, old *Record, accepted uint64) error {
 		return nil
 	}
 	if live {
-		if ok, err := st.wasServedBy(accepted, &old.Cur, old.Modified); ok || err != nil {
+		if ok, err := st.wasServableAt(accepted, &old.Cur, old.Modified); ok || err != nil {
 			return err
 		}
 	}
@@ -66,23 +73,23 @@ func (st *step) lastProvenContent(r *Record, accepted uint64) (_ *Content, at ui
 	if !r.Unproven {
 		return r.Prev, r.PrevAt, nil
 	}
-	// A proxy that has been served Cur may have skipped Prev.
-	skipped, err := st.wasServedBy(accepted, &r.Cur, r.Modified)
+	// A proxy that has received Cur may never have received Prev, so its ACK says nothing about Prev.
+	skipped, err := st.wasServableAt(accepted, &r.Cur, r.Modified)
 	if err != nil {
 		return nil, 0, err
 	}
 	if !skipped || slices.ContainsFunc(st.m.pinsOf(r.Key), func(p Pin) bool { return p.Hash == r.Cur.Hash }) {
-		if ok, err := st.wasServedBy(accepted, r.Prev, r.PrevAt); ok || err != nil {
+		if ok, err := st.wasServableAt(accepted, r.Prev, r.PrevAt); ok || err != nil {
 			return r.Prev, r.PrevAt, err
 		}
 	}
 	return r.Proven, r.ProvenAt, nil
 }
 
-// wasServedBy reports whether a content could be served at the given index: it had been written, and all records that
+// wasServableAt reports whether a content could be served at the given index: it had been written, and all records that
 // it refers to existed.
-func (st *step) wasServedBy(index uint64, c *Content, written uint64) (bool, error) {
-	if index < written {
+func (st *step) wasServableAt(index uint64, c *Content, writtenAt uint64) (bool, error) {
+	if index < writtenAt {
 		return false, nil
 	}
 	for _, ref := range c.Refs {
@@ -93,10 +100,12 @@ func (st *step) wasServedBy(index uint64, c *Content, written uint64) (bool, err
 	return true, nil
 }
 
-// reject pins a record that proxies have rejected, and promotes its proven content to Prev, which is served instead.
+// reject stores a pin, which records that proxies have rejected a record's content. It also makes the last accepted
+// content (Proven) the record's Prev, which is served instead.
 //
 // If the leader does not know which contents proxies have accepted, Prev is kept, because proxies may have run it for
-// months. If they then reject Prev too, Proven replaces it, rather than a reduced form of the record.
+// months. If they then reject Prev too, Proven replaces it. Without Proven, the next fallback would be a reduced form
+// of the record.
 func (st *step) reject(p Pin) error {
 	r, err := st.get(p.Key)
 	if err != nil {

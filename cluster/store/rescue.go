@@ -16,15 +16,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// Rescue checks whether a group can continue with the store in the directory from, and returns the store's Group and
-// Index. The group can continue if the store is intact, in which case whole is true, or if the inventory confirms every
-// bucket except the history.
+// Rescue checks whether a group can continue with the store in the source directory, and returns a Summary with only
+// Group and Index set. The group can continue if the store is intact, in which case whole is true, or if every bucket
+// except the history matches the sums in the inventory.
 //
-// Unless to is empty, Rescue writes a copy of the store to that directory. The copy omits a damaged history entirely,
-// because decoding an entry needs the later entries. The store may be open, but must not be written in the meantime. If
-// Rescue returns ErrNewer or ErrCorrupt, it still returns Group and Index if they are readable.
-func Rescue(from, to string) (s Summary, whole bool, err error) {
-	f, err := os.Open(filepath.Join(from, FileName))
+// Rescue also writes a copy of the store to the target directory, unless that name is empty. The copy omits a damaged
+// history entirely, because decoding an entry needs the later entries. The store may be open, but must not be written
+// in the meantime. If Rescue returns ErrNewer or ErrCorrupt, it still returns Group and Index if they are readable.
+func Rescue(sourceDir, targetDir string) (s Summary, whole bool, err error) {
+	f, err := os.Open(filepath.Join(sourceDir, FileName))
 	if err != nil {
 		return s, false, fmt.Errorf("rescuing the store: %w", err)
 	}
@@ -46,18 +46,18 @@ func Rescue(from, to string) (s Summary, whole bool, err error) {
 		unread = unframe("applied index", raw, &state)
 	}
 	err = cmp.Or(err, unread)
-	if err == nil && to != "" {
-		err = copyBuckets(tree, kept, to)
+	if err == nil && targetDir != "" {
+		err = copyBuckets(tree, kept, targetDir)
 	}
 	return Summary{Group: state.ClusterID, Index: state.Applied}, whole && err == nil, err
 }
 
-// copyBuckets copies the given buckets of a file to a new store in the directory to.
-func copyBuckets(tree boltfile.Tree, buckets [][]byte, to string) error {
-	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o700)); err != nil {
+// copyBuckets copies the given buckets of a file to a new store in the target directory, which it empties first.
+func copyBuckets(tree boltfile.Tree, buckets [][]byte, targetDir string) error {
+	if err := errors.Join(os.RemoveAll(targetDir), os.MkdirAll(targetDir, 0o700)); err != nil {
 		return fmt.Errorf("rescuing the store: %w", err)
 	}
-	h, err := openFile(filepath.Join(to, FileName))
+	h, err := openFile(filepath.Join(targetDir, FileName))
 	if err != nil {
 		return err
 	}

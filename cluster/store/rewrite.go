@@ -2,13 +2,14 @@ package store
 
 import "strings"
 
-// RewriteCommand replaces the payloads of records with equivalent payloads, such as secrets that are sealed with
-// another key. Unlike a put, it needs no shard, keeps pins, and adds no history entry.
+// RewriteCommand replaces the payloads of records with equivalent payloads, such as secrets that are encrypted with
+// another seal key. Unlike a PutCommand, it is not tied to a shard, keeps the records' pins (stored rejections), and
+// adds no history entry.
 type RewriteCommand struct {
 	Records []Rewrite
 }
 
-// Rewrite holds the new payloads of one record. It has no effect if the record has changed.
+// Rewrite holds the new payloads of one record. It has no effect unless the record's Modified index equals Expect.
 type Rewrite struct {
 	Key       Key
 	Expect    uint64 // the expected Record.Modified

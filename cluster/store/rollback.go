@@ -11,8 +11,8 @@ import (
 func (b *Rollback) Index() uint64 { return max(b.At, b.Resolved) }
 
 // Earlier returns the earlier contents that are, or may be, served instead of a record's newest content. rollback is
-// the content of the record's rollback. previous is Prev, if the content that should be served is rejected or waits for
-// other records. Either result may be nil.
+// the content to which an operator has rolled the record back. previous is Prev, if the intended content (the
+// rollback's, or else the newest) has been rejected by proxies or refers to missing records. Either result may be nil.
 func (s *Store) Earlier(r *Record) (rollback, previous *Content) {
 	wanted := &r.Cur
 	if r.Rollback != nil {
@@ -90,7 +90,8 @@ func (st *step) recordRollbackChange(r *Record, past Past) error {
 	return st.append(past)
 }
 
-// remembered returns b if the format level allows the history to store rollbacks, and nil otherwise.
+// remembered returns the rollback to store in a history entry: the given one, or nil if the format level does not allow
+// rollbacks in the history yet.
 func (st *step) remembered(b *Rollback) *Rollback {
 	if st.m.level < format.Resolving {
 		return nil
@@ -98,8 +99,9 @@ func (st *step) remembered(b *Rollback) *Rollback {
 	return b
 }
 
-// replaceEarlier applies an operation of the kind record.KindEarlier. It does nothing if the record no longer has the
-// content that the operation replaces.
+// replaceEarlier applies an operation of the kind record.KindEarlier, which replaces a record's rollback content or its
+// Prev. The operation's key holds the hash of the content to replace. If neither has that hash any more, nothing
+// changes.
 func (st *step) replaceEarlier(p *PutCommand, op Op) error {
 	k, hash := op.Key.Replaces()
 	r, err := st.get(k)

@@ -7,16 +7,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Watermarks returns marks that identify the newest objects from which a shard's records may have been compiled. An
-// empty result means that the objects are unknown. The caller must not modify the result.
+// Watermarks returns the newest revisions of a member cluster's objects from which a shard's records may have been
+// compiled. An empty result means that the revisions are unknown. The caller must not modify the result.
 func (s *Store) Watermarks(shard uint64) record.Marks {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.mem.lastSeq[shard].Marks
 }
 
-// withMarks returns the old watermarks merged with the changed ones. A watermark may move backward, because the shard's
-// owner may have listed a cluster that was restored from a backup.
+// withMarks returns the old watermarks, overwritten with the changed ones. A changed watermark wins even if it is
+// lower, because the member cluster may have been restored from a backup, which lowers its revisions.
 func withMarks(old, changed record.Marks) record.Marks {
 	if len(changed) == 0 {
 		return old
@@ -45,8 +45,8 @@ func (m *memory) inheritedMarks(changed []Shard) map[uint64]record.Marks {
 	return out
 }
 
-// writeMarks replaces the watermarks of shards. It skips a shard that has neither old nor new marks, which is always
-// the case at earlier format levels.
+// writeMarks replaces the watermarks of shards. It skips a shard that has neither old nor new watermarks, so it writes
+// nothing at the format levels that predate watermarks.
 func (st *step) writeMarks(marks map[uint64]record.Marks) error {
 	for _, id := range slices.Sorted(maps.Keys(marks)) {
 		last := st.m.lastSeq[id]

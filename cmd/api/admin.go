@@ -40,7 +40,7 @@ type LogLevelRequest struct {
 	Seconds int64  `json:"seconds,omitempty"` // how long the level lasts; 0 means until a restart
 }
 
-// ConfiguredLevel stands for the log level with which a replica was started.
+// ConfiguredLevel is the value of LogLevelRequest.Level that restores the log level with which a replica was started.
 const ConfiguredLevel = "default"
 
 // LogLevels are the values of LogLevelRequest.Level.

@@ -24,7 +24,7 @@ type StoreReport struct {
 	// The remaining fields are set only for a backup.
 	Created time.Time `json:"created,omitzero"`
 	Version string    `json:"version,omitempty"`
-	Keys    []string  `json:"keys,omitempty"` // names of the keys in the backup
+	Keys    []string  `json:"keys,omitempty"` // names of the group's cryptographic keys that the backup holds
 }
 
 // StoredCluster is a registered member cluster in a store or backup.

@@ -29,7 +29,8 @@ var ResourceTypes = [resource.NumTypes]string{resource.Secret: "secret", resourc
 	resource.ScopedListener: "scoped-listener", resource.Extension: "extension",
 	resource.GrownListener: "grown-listener"}
 
-// ConfigQuery holds the parameters of GET /v1/config, which select resources of a fleet.
+// ConfigQuery holds the parameters of GET /v1/config, which select among the xDS resources served to one Gateway's
+// proxies.
 type ConfigQuery struct {
 	Fleet string // cluster/namespace/gateway
 	Type  string // empty for all types

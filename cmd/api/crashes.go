@@ -8,9 +8,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// A crash is reported as a finding during crashFindingPeriod, or during RecentCrash if the Gateway's Envoys have had
-// another recent crash. It is then only a notice until crashNoticePeriod ends, so that one lost pod among thousands
-// does not make the whole installation unhealthy.
+// An Envoy crash is first reported as a finding, which makes the installation unhealthy. That lasts for
+// crashFindingPeriod, or for RecentCrash if the same Gateway's Envoys have had another recent crash. Afterwards, and
+// until the crash is crashNoticePeriod old, it is only a notice, so that one lost pod among thousands does not keep the
+// whole installation unhealthy.
 const (
 	crashFindingPeriod = time.Minute
 	RecentCrash        = 10 * time.Minute // how long a crash counts as recent
@@ -51,13 +52,13 @@ func (v View) crashFindings() (findings, notices []Finding) {
 	return findings, notices
 }
 
-func crashFinding(p xds.Report, grave bool) Finding {
+func crashFinding(p xds.Report, isError bool) Finding {
 	cluster, namespace, name := record.SplitName(p.Fleet)
 	last, times := p.Crashes.Newest(), ""
 	if p.Crashes.Total > 1 {
 		times = fmt.Sprintf(", and was restarted %d times in all", p.Crashes.Total)
 	}
-	return Finding{Severity: errorIf(grave), Reason: "Crashed",
+	return Finding{Severity: errorIf(isError), Reason: "Crashed",
 		Message: fmt.Sprintf("Envoy %s at %s%s: see its log. The changes just before are in fleetgate history proxy/%s",
 			DescribeCrash(last), clock(last.Time), times, p.Name()),
 		Subject: Ref{Cluster: cluster, Kind: "Proxy", Namespace: namespace, Name: p.Name()},

@@ -31,8 +31,8 @@ type DrainResult struct {
 	Cluster string `json:"cluster"`
 	Percent int    `json:"percent"`
 	// OnlyHosts lists the hostnames that no other cluster serves, where * means any hostname. OnlyServices lists the
-	// exported Services, as NAMESPACE/NAME, that have ready pods in no other cluster. Both lists ignore other clusters
-	// that are completely drained.
+	// exported Services, as NAMESPACE/NAME, that have ready pods in no other cluster. For both lists, a completely
+	// drained cluster does not count as another cluster.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
 	// Unknown gives the reasons why OnlyHosts and OnlyServices may be incomplete, such as a cluster that has not been
@@ -43,9 +43,9 @@ type DrainResult struct {
 // DrainProgress is the response to POST /v1/clusters/drain-progress.
 type DrainProgress struct {
 	Percent int `json:"percent"` // the currently stored drain percentage
-	// Proxies counts the proxies that the drain affects: the proxies of any cluster that import a Service of the
-	// drained cluster, and the proxies of its Gateways that are published in DNS. Good counts the proxies that have
-	// acknowledged Percent.
+	// Proxies counts the proxies that the drain affects: those in any cluster that import a Service of the drained
+	// cluster, and those of the drained cluster's Gateways that are published in DNS. Proxies.Good counts the ones that
+	// have acknowledged the drain at its current percentage.
 	Proxies Count `json:"proxies"`
 	// Lagging is the number of affected proxies that are connected but have not acknowledged Percent.
 	Lagging int `json:"lagging,omitempty"`
@@ -55,13 +55,13 @@ type DrainProgress struct {
 	Early bool `json:"early,omitempty"`
 	// Counting is the number of affected proxies whose request counters are included in this response.
 	Counting int `json:"counting"`
-	// Requests counts the requests to the Services that this cluster shares with other clusters. Arrived counts how
-	// many of them went to this cluster. Both decrease when pods or proxies leave, so only the difference between two
-	// responses is meaningful.
+	// Requests counts the requests to the Services that the drained cluster shares with other clusters. Arrived counts
+	// how many of them went to the drained cluster. Both are cumulative, but drop when pods or proxies go away, so only
+	// the difference between two responses is meaningful.
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
-	// Shares breaks down Requests and Arrived. The key is the highest percentage of the requests that the cluster
-	// should receive.
+	// Shares splits Requests and Arrived by the expected share of the drained cluster. Each key is the highest
+	// percentage of that entry's requests that the cluster should receive.
 	Shares map[int]DrainShare `json:"shares,omitempty"`
 	DNS    *DrainDNS          `json:"dns,omitempty"` // nil if the cluster has no Gateway in DNS
 }
@@ -74,9 +74,10 @@ type DrainShare struct {
 
 // DrainDNS reports how far the DNS records and their clients have followed a drain.
 type DrainDNS struct {
-	Pending    string `json:"pending,omitempty"` // why the DNS records do not reflect the drain yet
-	Kept       int    `json:"kept,omitempty"`    // hostnames that keep this cluster's address, having no other
-	TTLSeconds int    `json:"ttlSeconds"`
+	Pending string `json:"pending,omitempty"` // why the DNS records do not reflect the drain yet
+	// number of hostnames that keep this cluster's address because they have no other
+	Kept       int `json:"kept,omitempty"`
+	TTLSeconds int `json:"ttlSeconds"`
 	// Served counts the requests and connections served by the cluster's Gateways that are published in DNS.
 	Served uint64 `json:"served"`
 }

@@ -9,9 +9,10 @@ type EdgeReplica struct {
 	Connected bool   `json:"connected"`
 	Trouble   string `json:"trouble,omitempty"` // why it is not connected
 	Ready     bool   `json:"ready"`             // it has a copy of the configuration, however old
-	// Current is when the group last confirmed that the copy is up to date. Zero means unknown.
+	// Current is when the group last confirmed that the edge replica's copy of the configuration is up to date. Zero
+	// means unknown.
 	Current  time.Time `json:"current,omitzero"`
-	Gateways int       `json:"gateways"` // number of Gateways in the copy
+	Gateways int       `json:"gateways"` // number of Gateways in its copy of the configuration
 	Routes   int       `json:"routes"`
 	Problems []string  `json:"problems,omitempty"` // failures to read the endpoints of its cluster
 }

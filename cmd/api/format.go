@@ -11,7 +11,8 @@ type Format struct {
 	Behind []Laggard `json:"behind,omitempty"`
 }
 
-// Laggard is a replica, an edge replica or the proxies of a fleet that are not known to support a format level.
+// Laggard is a component that is not known to support the format level of an upgrade: a replica, an edge replica, or
+// the proxies of one fleet.
 type Laggard struct {
 	Kind   string `json:"kind"` // one of the constants below
 	Name   string `json:"name"`
@@ -37,8 +38,8 @@ func (l Laggard) String() string {
 
 // FinishRequest is the body of POST /v1/upgrade/finish, which raises the format level and returns a Format.
 type FinishRequest struct {
-	// Force raises the level even if edge replicas or proxies are behind. It does not override a replica that is
-	// behind.
+	// Force raises the level even if edge replicas or proxies do not support it yet. All of the group's replicas must
+	// still support it.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -46,7 +46,8 @@ type ProxyVersion struct {
 	Acked uint64 `json:"acked"`
 	State string `json:"state"` // a result of ProxyState
 	Why   string `json:"why,omitempty"`
-	// HasSubject means that these proxies have acknowledged the served version of the graph's subject.
+	// HasSubject means that these proxies have acknowledged the served version of the Gateway or route that the graph
+	// is about.
 	HasSubject bool     `json:"hasSubject"`
 	Count      int      `json:"count"`
 	Proxies    []string `json:"proxies"` // names of the proxies, truncated
@@ -73,8 +74,8 @@ type GraphRule struct {
 	Filters  []string     `json:"filters,omitempty"`  // in words, such as "RequestHeaderModifier: set x-env = prod"
 	Backends []GraphShare `json:"backends,omitempty"` // if empty, a filter responds or the proxies return 500
 	Problems []string     `json:"problems,omitempty"`
-	// Effective lists the policies in effect at each listener. It is set only for the subject of the graph, and only
-	// for the first few listeners that have a policy.
+	// Effective lists the policies in effect at each listener. It is set only for the route that the graph is about,
+	// and only for the first few listeners that have a policy.
 	Effective []EffectivePolicies `json:"effective,omitempty"`
 }
 
@@ -95,23 +96,25 @@ type GraphShare struct {
 type GraphBackend struct {
 	ID string `json:"id"` // "Kind namespace/name:port"
 	explain.Backend
-	Problem   string        `json:"problem,omitempty"` // why requests to it fail
-	Unused    bool          `json:"unused,omitempty"`  // the rule fails closed, so the endpoints are unknown
-	Addresses []string      `json:"addresses"`         // host:port of the endpoints, truncated
+	Problem string `json:"problem,omitempty"` // why requests to it fail
+	// the rule denies all requests, so the backend's endpoints are not known
+	Unused    bool          `json:"unused,omitempty"`
+	Addresses []string      `json:"addresses"` // host:port of the endpoints, truncated
 	Policies  []GraphPolicy `json:"policies,omitempty"`
 }
 
 // GraphPolicy is a policy that applies to a part of a Graph.
 type GraphPolicy struct {
 	explain.Policy
-	// Conditions are taken from the policy's first ancestor that has a problem, or else from its first ancestor.
+	// Conditions come from the policy's status: from the first ancestor entry that has a problem, or else from the
+	// first entry.
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
 // RouteKinds are the kinds of routes.
 var RouteKinds = []string{"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"}
 
-// GraphQuery holds the parameters of GET /v1/graph, which name the subject of a Graph. All fields are required.
+// GraphQuery holds the parameters of GET /v1/graph, which name the Gateway or route to show. All fields are required.
 type GraphQuery Ref
 
 // Encode returns the query as URL parameters.

@@ -73,7 +73,7 @@ type Finding struct {
 	Graph     *Ref     `json:"graph,omitempty"`
 	Hostnames []string `json:"hostnames,omitempty"` // the route's hostnames, truncated
 
-	// Code identifies the problem where Reason is too general, and Cause is the object that causes the problem. Both
+	// Code identifies the problem more precisely than Reason does. Cause is the object that causes the problem. Both
 	// may be empty, and below format level 10 they usually are.
 	Code  string       `json:"code,omitempty"`
 	Cause record.Cause `json:"cause,omitzero"`
@@ -98,7 +98,7 @@ type ClusterSummary struct {
 }
 
 // GatewaySummary is a Gateway in an Overview. Its Tally counts the findings about the Gateway and about the objects
-// that it serves.
+// that the Gateway serves.
 type GatewaySummary struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
@@ -149,7 +149,7 @@ func (c MemberCluster) StateSeverity() string {
 }
 
 // Findings returns the problems of the view's group, member clusters, Gateways and proxies. Summarize reports the same
-// problems as text, but here each has its subject.
+// problems as plain text, whereas a Finding also identifies the affected object.
 func (v View) Findings() []Finding {
 	out := v.groupFindings()
 	for _, c := range v.Clusters {
@@ -186,8 +186,8 @@ func (v View) Findings() []Finding {
 
 func clusterRef(name string) Ref { return Ref{Cluster: name, Kind: "Cluster", Name: name} }
 
-func errorIf(grave bool) string {
-	if grave {
+func errorIf(isError bool) string {
+	if isError {
 		return SeverityError
 	}
 	return SeverityWarning
@@ -286,7 +286,7 @@ type SearchQuery struct {
 // ParseSearchQuery parses a SearchQuery. If the search text is a URL, only its host is used. Its errors are meant for
 // the client.
 func ParseSearchQuery(parameters string) (SearchQuery, error) {
-	const longest = 253 // maximum length of a DNS name
+	const maxDNSNameLength = 253 // maximum length of a DNS name
 	v, err := url.ParseQuery(parameters)
 	if err != nil {
 		return SearchQuery{}, fmt.Errorf("the parameters cannot be read: %w", err)
@@ -296,7 +296,7 @@ func ParseSearchQuery(parameters string) (SearchQuery, error) {
 		text = rest
 	}
 	text = strings.TrimSuffix(text[:strings.IndexAny(text+"/", "/:?#")], ".")
-	if text == "" || len(text) > longest {
+	if text == "" || len(text) > maxDNSNameLength {
 		return SearchQuery{}, errors.New("want a hostname or a part of one, of at most 253 characters")
 	}
 	return SearchQuery{Text: text}, nil

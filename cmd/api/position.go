@@ -10,7 +10,7 @@ import (
 
 // Position marks where a page ends in a paginated view. The zero value is the beginning of the view.
 type Position struct {
-	List int // number of the list within the view, starting at 1
+	List int // which of the view's lists the page ends in, counted from 1
 	Key  record.Key
 }
 

@@ -8,13 +8,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Totals counts the items in a view. Status and Overview both take their numbers from it.
+// Totals counts the items in a view, and how many of them are working (Count.Good). Status and Overview both take their
+// numbers from it.
 type Totals struct {
 	Clusters     Count // good if synced
 	Replicas     Count // good if live and not behind
 	Gateways     Count // good if programmed
 	ListenerSets Count // good if live with all listeners
-	Routes       Count // good if live; a route counts once per parent
+	Routes       Count // good if served without problems; a route counts once per parent
 	Policies     Count // good if live at all ancestors; a policy without ancestors is not counted
 	Proxies      Count // good if current; includes expected proxies that have never connected
 	// Fleets holds the proxy count of each fleet.

@@ -3,20 +3,20 @@ package api
 // Traffic is the response to GET /v1/traffic. It holds the request rates for the parts of a Graph. Proxies measure only
 // while a client is polling, so the first response has no rates. A missing entry means no data, not a rate of zero.
 type Traffic struct {
-	// Proxies counts the proxies of the graph's Gateways. Good counts the proxies that have data, and the rates are
-	// summed over them.
+	// Proxies counts the proxies of the graph's Gateways. Proxies.Good counts those that have measurements. All rates
+	// are sums over those proxies.
 	Proxies Count `json:"proxies"`
 	// Seconds is the longest time over which a proxy has measured, at most five minutes.
 	Seconds float64 `json:"seconds"`
 	// Ports holds the rates of the HTTP and HTTPS ports, keyed by "namespace/gateway:port". All listeners of a port
 	// share its rate.
 	Ports map[string]Rate `json:"ports"`
-	// Backends holds the rates of the backends of HTTPRoutes and GRPCRoutes, keyed by GraphBackend.ID. Each rate
-	// includes the requests of all routes of the Gateways.
+	// Backends holds the rates of the backends of HTTPRoutes and GRPCRoutes, keyed by GraphBackend.ID. A backend's rate
+	// includes the requests from every route of the graph's Gateways, even from routes that the graph does not show.
 	Backends map[string]Rate `json:"backends"`
-	// Routes holds the rates of the routes that have requests, keyed by "Kind namespace/name". Only fleets with
-	// routeMetrics report them. If the graph's subject is among these routes, Routes also holds the rates of its rules
-	// that have requests, keyed by "Kind namespace/name#index".
+	// Routes holds the rates of the routes that have requests, keyed by "Kind namespace/name". Only fleets with the
+	// routeMetrics setting report them. If the graph is about one of these routes, Routes also holds the rate of each
+	// of that route's rules that has requests, keyed by "Kind namespace/name#index".
 	Routes map[string]Rate `json:"routes"`
 }
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Unread returns why changes in a member cluster do not take effect, or "" if they do. It uses the leader's report,
-// because the leader reports on behalf of the replica that compares statuses with the objects. See
-// MemberCluster.Writer.
+// Unread returns why changes in a member cluster do not take effect, or "" if they do. What matters is whether the
+// replica that writes the cluster's statuses (MemberCluster.Writer) can read the cluster. The leader's entry among the
+// cluster's replicas mirrors that replica's state, so Unread checks the leader's entry.
 func (v *View) Unread(c MemberCluster) string {
 	readers := c.Readers()
 	i := slices.IndexFunc(readers, func(r ClusterReplica) bool { return r.Replica == v.Leader })

@@ -10,7 +10,7 @@ import (
 
 // Stream is like Change, but for bodies that do not fit in memory. It calls send to write the request body, once for
 // each replica that it tries. The caller must close the returned response body.
-func (c *Client) Stream(ctx context.Context, page, contentType string, send func(io.Writer) error) (io.ReadCloser,
+func (c *Client) Stream(ctx context.Context, path, contentType string, send func(io.Writer) error) (io.ReadCloser,
 	error) {
 	client, err := c.connect(ctx)
 	if err != nil {
@@ -19,8 +19,8 @@ func (c *Client) Stream(ctx context.Context, page, contentType string, send func
 	var errs []error
 	answered := false
 	for _, server := range c.Servers {
-		url := c.baseURL(server) + page
-		resp, err := post(ctx, client, url, c.changeHeader(contentType), send)
+		url := c.baseURL(server) + path
+		resp, err := postStreamedBody(ctx, client, url, c.changeHeader(contentType), send)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -42,7 +42,7 @@ func (c *Client) Stream(ctx context.Context, page, contentType string, send func
 	return nil, errors.Join(errs...)
 }
 
-func post(ctx context.Context, client *http.Client, url string, header http.Header, send func(io.Writer) error) (
+func postStreamedBody(ctx context.Context, client *http.Client, url string, header http.Header, send func(io.Writer) error) (
 	*http.Response, error) {
 	body, w := io.Pipe()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, body)

@@ -11,8 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// startAgent starts the agent for the Envoy that runs in dir, as `fleetgate proxy run` does in a pod, and adds the
-// agent to the Envoy's bootstrap. It also returns the environment variables for that Envoy.
+// startAgent starts the authorization agent for the Envoy that runs in dir, as `fleetgate proxy run` does in a pod, and
+// adds the agent to the Envoy's bootstrap. It returns the environment variables for that Envoy, and a function that
+// stops the agent.
 func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (env []string, stop func(), _ error) {
 	log, err := os.OpenFile(filepath.Join(dir, "agent.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
@@ -24,7 +25,8 @@ func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (env []
 		return nil, nil, errors.Join(err, log.Close())
 	}
 	c.Agent, c.AgentCluster = a.Socket, agent.Cluster
-	own := *c // Copy the config, because its paths are relative to Envoy's directory.
+	// The agent needs its own copy of the config, because the certificate paths are relative to Envoy's directory.
+	own := *c
 	own.CertFile, own.KeyFile = filepath.Join(dir, c.CertFile), filepath.Join(dir, c.KeyFile)
 	ctx, cancel := context.WithCancel(ctx)
 	go a.Follow(ctx, own)

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Layout is the path of a state directory. Its methods locate the files that a backup contains and a restore writes.
+// Layout is the path of a state directory of `fleetgate dev`. Its methods return the paths of the files that a backup
+// reads and a restore writes.
 type Layout string
 
 // KeyFile returns the path of the file that holds the named key of the group.

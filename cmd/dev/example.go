@@ -27,8 +27,9 @@ func (o *Options) UseExample() {
 	o.Manifests = []string{dir}
 }
 
-// writeExample creates a directory with the example's manifests. It creates the directory atomically, because later
-// runs never touch an existing directory: they must not undo an edit or restore a deleted file.
+// writeExample creates a directory with the example's manifests. Later runs never touch an existing directory, so as
+// not to undo a user's edit or restore a deleted file. A half-written directory would therefore stay incomplete, so it
+// is created atomically.
 func writeExample(dir string) error {
 	files, err := fs.Glob(deploy.Example, "examples/dev/*")
 	if err != nil {
@@ -54,8 +55,8 @@ func writeExample(dir string) error {
 	return atomicfile.Rename(fresh, dir)
 }
 
-// loginHints returns curl commands that demonstrate the example's authentication and rate limit. It returns nil unless
-// dir has the example's private.yaml unchanged.
+// loginHints returns curl commands that demonstrate the example's authentication and rate limit. It returns nil if
+// private.yaml in dir is missing or differs from the example's.
 func loginHints(dir, url string) []string {
 	const file = "private.yaml"
 	have, err := os.ReadFile(filepath.Join(dir, file))

@@ -77,11 +77,11 @@ func (o backupOptions) run(ctx context.Context, a *replicaClient, target string)
 	if err != nil {
 		return usageError{err}
 	}
-	file, err := backupFile(a.terminal, target)
+	file, err := backupOutputPath(a.terminal, target)
 	if err != nil {
 		return usageError{err}
 	}
-	keys, err := o.localKeys(a)
+	keys, err := o.readLocalKeys(a)
 	if err != nil {
 		return usageError{err}
 	}
@@ -123,10 +123,10 @@ func copyBackup(w, notices io.Writer, archive io.Reader, keys map[string][]byte)
 	})
 }
 
-// backupFile returns the output file for the command's argument, or "" for standard output.
-func backupFile(t terminal, target string) (string, error) {
+// backupOutputPath returns the output file for the command's argument, or "" for standard output.
+func backupOutputPath(t terminal, target string) (string, error) {
 	if target == "-" {
-		if f, ok := escape.Exact(t.out).(*os.File); ok && isDevice(f) {
+		if f, ok := escape.Exact(t.out).(*os.File); ok && isCharDevice(f) {
 			return "", errors.New("a backup is binary: redirect standard output to a file or a pipe")
 		}
 		return "", nil
@@ -139,7 +139,8 @@ func backupFile(t terminal, target string) (string, error) {
 		return filepath.Join(target, t.now().UTC().Format("fleetgate-20060102-150405.backup")), nil
 	case err == nil && !info.Mode().IsRegular():
 		return "", fmt.Errorf("%s is not a regular file: use - for standard output", target)
-	case err == nil && info.Size() > 0 && !isBackup(target): // It might be the passphrase file.
+	case err == nil && info.Size() > 0 && !isBackup(target):
+		// Do not overwrite another file, such as the passphrase file.
 		return "", fmt.Errorf("%s exists, and is not a backup: choose another name, or delete it", target)
 	}
 	if _, err := os.Stat(filepath.Dir(target)); err != nil {
@@ -157,14 +158,14 @@ func isBackup(file string) bool {
 	return backup.IsEncrypted(bufio.NewReader(f))
 }
 
-func isDevice(f *os.File) bool {
+func isCharDevice(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// localKeys reads the key files that the flags name. For a state directory, it also points the client at that
-// directory's replicas, unless --server is set.
-func (o backupOptions) localKeys(a *replicaClient) (keys map[string][]byte, err error) {
+// readLocalKeys reads the group's key files from --keys-dir or --state. For a state directory of `fleetgate dev`, it
+// also points the client at the replicas that use that directory, unless --server is set.
+func (o backupOptions) readLocalKeys(a *replicaClient) (keys map[string][]byte, err error) {
 	if o.keysDir != "" && o.state != "" || a.remote() && o.keysDir+o.state != "" {
 		return nil, errors.New("use only one of --keys-dir, --state and a cluster, whose replicas send their keys")
 	}

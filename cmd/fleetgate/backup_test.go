@@ -131,7 +131,7 @@ func TestStoreCheck(t *testing.T) {
 
 func TestBackupReplacesItsFileOnlyWhenComplete(t *testing.T) {
 	d := newBackupDesk(t)
-	b, err := decryptFlags{passphraseFile: "passphrase"}.open(strings.NewReader(d.read("good")))
+	b, err := decryptFlags{passphraseFile: "passphrase"}.openBackup(strings.NewReader(d.read("good")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 			return err
 		}
 		if output == "" {
-			printChanges(a.out, found.Changes)
+			printUpgradeChanges(a.out, found.Changes)
 		}
 		if slices.ContainsFunc(found.Items, func(p api.CheckPoint) bool { return !p.OK }) {
 			return fmt.Errorf("%w: fix them before the %s", errFindings, found.Before)
@@ -90,8 +90,8 @@ func (a *replicaClient) runPreflightChecks(ctx context.Context, storageClass str
 		return found, nil
 	}
 	found.Changes, err = a.fetchUpgradeChanges(ctx, v.Format, upgradeChangesTimeout)
-	found.Items = append(found.Items, checkReplicas(v), checkLevel(v), checkMembers(v), checkProxies(v),
-		a.checkKeys(ctx), checkChanges(found.Changes, err))
+	found.Items = append(found.Items, checkReplicas(v), checkFormatLevel(v), checkMemberClusters(v), checkProxies(v),
+		a.checkKeys(ctx), checkUpgradeChanges(found.Changes, err))
 	return found, nil
 }
 
@@ -104,9 +104,9 @@ func newCheckPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
 
 // checkNoProblems returns a check result that passes if there are no problems. A failed result lists the first three
 // problems.
-func checkNoProblems(what string, problems []string, fine, remedy string) api.CheckPoint {
+func checkNoProblems(what string, problems []string, detailIfOK, remedy string) api.CheckPoint {
 	if len(problems) == 0 {
-		return newCheckPoint(what, true, fine, "")
+		return newCheckPoint(what, true, detailIfOK, "")
 	}
 	if more := len(problems) - 3; more > 0 {
 		problems = append(problems[:3], fmt.Sprintf("and %d more", more))
@@ -132,8 +132,8 @@ func checkReplicas(v api.View) api.CheckPoint {
 		"start them, or remove the replicas that are gone: see fleetgate replica list")
 }
 
-// checkLevel checks that this release supports the group's format level.
-func checkLevel(v api.View) api.CheckPoint {
+// checkFormatLevel checks that this release supports the group's format level.
+func checkFormatLevel(v api.View) api.CheckPoint {
 	if v.Format == nil {
 		return newCheckPoint("format level", true, "1, of a release without levels; if that is ff09fa4, all replicas "+
 			"must restart at once, as the manual describes", "")
@@ -143,8 +143,9 @@ func checkLevel(v api.View) api.CheckPoint {
 		"use a later release, or restore a backup from before the last upgrade")
 }
 
-// checkMembers checks that the new release would reach the Envoys of every member cluster.
-func checkMembers(v api.View) api.CheckPoint {
+// checkMemberClusters checks that every member cluster is being read and has finished its last Envoy rollout. Otherwise
+// the new release could not update that cluster's Envoys.
+func checkMemberClusters(v api.View) api.CheckPoint {
 	var problems []string
 	for _, c := range v.Clusters {
 		if state, _, why := clusterState(c); state != synced.String() {

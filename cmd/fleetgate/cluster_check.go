@@ -39,8 +39,8 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// markReleasedPermissions sets the Permission field from each check's text. Replicas of v0.4.0 and earlier do not send
-// that field.
+// markReleasedPermissions sets Permission on the checks whose text begins with "right to ", unless any check already
+// has that field set. Replicas of v0.4.0 and earlier do not send the field.
 func markReleasedPermissions(checks []api.CheckPoint) {
 	if slices.ContainsFunc(checks, func(p api.CheckPoint) bool { return p.Permission }) {
 		return
@@ -50,7 +50,7 @@ func markReleasedPermissions(checks []api.CheckPoint) {
 	}
 }
 
-// checkTableWidth is the maximum width of the table of checks, in columns.
+// checkTableWidth is the maximum width of the table of checks, in characters.
 const checkTableWidth = 120
 
 // checkTable returns a table with a row for each check. A long detail wraps onto further rows. All granted permissions

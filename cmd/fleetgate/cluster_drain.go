@@ -95,8 +95,8 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 	return err
 }
 
-// warnOfOtherDrains warns about other clusters that are also drained. Requests return to a drained cluster if no third
-// cluster can take them.
+// warnOfOtherDrains warns about other clusters that are also drained. Such a cluster gets requests again if no
+// undrained cluster can take them.
 func (a *replicaClient) warnOfOtherDrains(ctx context.Context, cluster string) {
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects})
 	if err != nil {
@@ -110,8 +110,8 @@ func (a *replicaClient) warnOfOtherDrains(ctx context.Context, cluster string) {
 	}
 }
 
-// requestDrain sends a drain request, as a dry run if --dry-run is set. Unlike change, it also returns the response to
-// a dry run.
+// requestDrain sends a drain request, as a dry run if --dry-run is set. Unlike replicaClient.change, it returns the
+// response even in a dry run.
 func (a *replicaClient) requestDrain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainResult, error) {
 	const page = "/v1/clusters/drain"
 	if !a.dryRun {
@@ -121,7 +121,8 @@ func (a *replicaClient) requestDrain(ctx context.Context, q api.ClusterDrainRequ
 	return decodeAnswer[api.DrainResult](tried.Answer, err)
 }
 
-// describeDrain describes the effect of a drain, and lists the traffic that it cannot move.
+// describeDrain describes the effect of a drain, and lists the Services and hostnames that no other cluster can take
+// over.
 func describeDrain(r api.DrainResult, dryRun bool) string {
 	is, end := "is", "\n"
 	if dryRun {

@@ -22,64 +22,66 @@ type drainEvaluator struct {
 	allowUncounted bool
 
 	last       drainSample // the previous sample; zero if there is none to compare with
-	quietSince drainSample // first sample since the cluster's Gateways in DNS last had clients; zero if none
+	quietSince drainSample // the sample at which the cluster's Gateways in DNS stopped having clients; zero if none
 }
 
 // evaluate processes the next sample, and returns the progress of the drain.
-func (j *drainEvaluator) evaluate(now drainSample) drainWaitResult {
-	out := drainWaitResult{Proxies: now.Proxies, Counting: now.Counting,
-		Message: fmt.Sprintf("%d of %d proxies have acknowledged it", now.Proxies.Good, now.Proxies.Total)}
+func (j *drainEvaluator) evaluate(sample drainSample) drainWaitResult {
+	out := drainWaitResult{Proxies: sample.Proxies, Counting: sample.Counting,
+		Message: fmt.Sprintf("%d of %d proxies have acknowledged it", sample.Proxies.Good, sample.Proxies.Total)}
 	before := j.last
 	j.last = drainSample{}
-	needed := now.Proxies.Total
-	if j.allowUncounted { // Proxies of a cluster that is down neither report counters nor acknowledge.
-		needed = now.Counting
+	needed := sample.Proxies.Total
+	// Do not wait for proxies that report no counters: their cluster may be down, so they may never acknowledge.
+	if j.allowUncounted {
+		needed = sample.Counting
 	}
-	acknowledged := !now.Early && now.Lagging == 0 && now.Proxies.Good >= needed
+	acknowledged := !sample.Early && sample.Lagging == 0 && sample.Proxies.Good >= needed
 	out.Reached = acknowledged
-	for _, why := range now.Unknown {
-		out.require(j.allowUncounted || now.Percent == 0, "%s", escape.Line(why))
+	for _, why := range sample.Unknown {
+		out.addRequirement(j.allowUncounted || sample.Percent == 0, "%s", escape.Line(why))
 	}
-	if now.DNS != nil && now.DNS.Pending != "" {
+	if sample.DNS != nil && sample.DNS.Pending != "" {
 		j.quietSince = drainSample{}
-		out.require(false, "DNS: %s", escape.Line(now.DNS.Pending))
+		out.addRequirement(false, "DNS: %s", escape.Line(sample.DNS.Pending))
 	}
-	if !acknowledged || now.Percent == 0 || !j.checkCounters(&out, now) {
+	if !acknowledged || sample.Percent == 0 || !j.checkCounters(&out, sample) {
 		return out
 	}
-	j.last = now
-	if !now.isComparableTo(before) {
+	j.last = sample
+	if !sample.isComparableTo(before) {
 		out.Reached = false
 		return out
 	}
-	j.checkShares(&out, before, now)
-	if now.DNS != nil && now.Percent == 100 {
-		j.checkDNSClients(&out, before, now)
+	j.checkShares(&out, before, sample)
+	if sample.DNS != nil && sample.Percent == 100 {
+		j.checkDNSClients(&out, before, sample)
 	}
 	return out
 }
 
-// require adds a condition that must hold for the wait to end, and appends its description to the message.
-func (w *drainWaitResult) require(holds bool, format string, args ...any) {
+// addRequirement adds a condition that must hold for the wait to end, and appends its description to the message.
+func (w *drainWaitResult) addRequirement(holds bool, format string, args ...any) {
 	w.Reached = w.Reached && holds
 	w.Message += "; " + fmt.Sprintf(format, args...)
 }
 
-// checkCounters reports whether a sample has the counters of enough proxies.
+// checkCounters reports whether a sample can be evaluated: all affected proxies have reported their request counters,
+// or --allow-uncounted is set. It notes missing counters in out.
 func (j *drainEvaluator) checkCounters(out *drainWaitResult, now drainSample) bool {
 	switch silent := now.Proxies.Total - now.Counting; {
 	case now.Proxies.Total == 0:
-		out.require(j.allowUncounted, "nothing can be counted: no proxy imports its Services or serves it in DNS")
+		out.addRequirement(j.allowUncounted, "nothing can be counted: no proxy imports its Services or serves it in DNS")
 	case silent > 0:
-		out.require(j.allowUncounted, "the requests of %d cannot be counted", silent)
+		out.addRequirement(j.allowUncounted, "the requests of %d cannot be counted", silent)
 	default:
 		return true
 	}
 	return j.allowUncounted
 }
 
-// isComparableTo reports whether an earlier sample's counters can be subtracted from s. That requires that no counter
-// has been added, removed or reset.
+// isComparableTo reports whether an earlier sample's counters can be subtracted from this sample's. That requires that
+// no counter has been added, removed or reset.
 func (s drainSample) isComparableTo(before drainSample) bool {
 	for percent, old := range before.Shares {
 		if now := s.Shares[percent]; now.Requests < old.Requests || now.Arrived < old.Arrived {
@@ -102,18 +104,19 @@ func (j *drainEvaluator) checkShares(out *drainWaitResult, before, now drainSamp
 	for percent, s := range now.Shares {
 		requests, arrived := s.Requests-before.Shares[percent].Requests, s.Arrived-before.Shares[percent].Arrived
 		out.Requests, out.Arrived = out.Requests+requests, out.Arrived+arrived
-		// The other clusters are drained too, so the requests return to this cluster. That must not count as a
-		// successful drain.
+		// An expected share of 100% means that the other clusters are drained too, so the requests return to this
+		// cluster. That must not count as a successful drain, so expect only what the drain should leave.
 		if percent == 100 {
 			percent -= now.Percent
 		}
 		share := float64(percent) / 100
 		expected := share * float64(requests)
-		// Allow three standard deviations, because Envoy picks a cluster at random.
+		// Allow three standard deviations above the expected count, because Envoy picks the member cluster for each
+		// request at random.
 		excess += max(0, float64(arrived)-expected-3*math.Sqrt(expected*(1-share)))
 	}
 	if now.Counting > 0 && len(now.Shares) > 0 {
-		out.require(excess <= j.toleratedRate*now.at.Sub(before.at).Seconds(),
+		out.addRequirement(excess <= j.toleratedRate*now.at.Sub(before.at).Seconds(),
 			"the cluster got %d of their last %d requests", out.Arrived, out.Requests)
 	}
 }
@@ -121,7 +124,7 @@ func (j *drainEvaluator) checkShares(out *drainWaitResult, before, now drainSamp
 // checkDNSClients requires that the cluster's Gateways have had no clients for one TTL since their removal from DNS.
 // Before then, a client may still have their address cached.
 func (j *drainEvaluator) checkDNSClients(out *drainWaitResult, before, now drainSample) {
-	ttl := max(drainInterval, time.Duration(now.DNS.TTLSeconds)*time.Second)
+	ttl := max(drainSampleInterval, time.Duration(now.DNS.TTLSeconds)*time.Second)
 	if j.quietSince.at.IsZero() || now.Counting != j.quietSince.Counting ||
 		now.servedViaDNS() < j.quietSince.servedViaDNS() || before.DNS == nil || before.DNS.Pending != "" ||
 		float64(now.servedViaDNS()-j.quietSince.servedViaDNS()) >
@@ -130,7 +133,7 @@ func (j *drainEvaluator) checkDNSClients(out *drainWaitResult, before, now drain
 	}
 	out.Served = now.servedViaDNS() - before.servedViaDNS()
 	quiet := now.at.Sub(j.quietSince.at)
-	out.require(quiet >= ttl, "its Gateways served %d, and are quiet for %s of %s", out.Served,
+	out.addRequirement(quiet >= ttl, "its Gateways served %d, and are quiet for %s of %s", out.Served,
 		min(quiet, ttl).Truncate(time.Second), ttl)
 	if now.DNS.Kept > 0 {
 		out.Message += fmt.Sprintf("; it stays the last address of %d of its hostnames", now.DNS.Kept)

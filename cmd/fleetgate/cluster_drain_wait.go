@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// drainInterval is the interval between two samples of the requests to a drained cluster.
-const drainInterval = 2 * time.Second
+// drainSampleInterval is the interval between two samples of the requests to a drained cluster.
+const drainSampleInterval = 2 * time.Second
 
 // drainWaitResult is the progress of a drain when --wait ended.
 type drainWaitResult struct {
@@ -21,7 +21,8 @@ type drainWaitResult struct {
 	Counting int    `json:"counting"`
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
-	// Served counts the requests and connections that the cluster's own Gateways in DNS served in the last interval.
+	// Served counts the requests and connections that the drained cluster's Gateways served in the last interval. Only
+	// Gateways that are published in DNS count.
 	Served  uint64 `json:"served"`
 	Message string `json:"message"`
 }
@@ -52,7 +53,7 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f dra
 		if state.Message != last {
 			_, _ = fmt.Fprintln(a.err, state.Message)
 		}
-		next = time.Now().Add(drainInterval)
+		next = time.Now().Add(drainSampleInterval)
 		return state.Reached, nil
 	})
 	if errors.Is(err, errNotYet) {

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// previewAddition sends a cluster's registration as a dry run, and prints what it will do. Losses and warnings come
-// last, next to the confirmation prompt.
+// previewAddition sends a cluster's registration as a dry run, and prints what the registration would do. Warnings, and
+// the objects that would no longer be served, come last, next to the confirmation prompt.
 func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error {
 	check := f.request
 	check.DryRun, check.UID = true, f.facts.UID
@@ -26,7 +26,7 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	if f.present.Server != "" && !f.present.Scope.Equal(f.request.Scope) {
 		err = a.printLosses(ctx, api.LossesRequest{Cluster: f.request.Cluster, Scope: &f.request.Scope})
 	}
-	for _, line := range f.consequences(answer) {
+	for _, line := range f.describeSideEffects(answer) {
 		_, _ = fmt.Fprintln(a.out, line)
 	}
 	a.printNotes(answer.Notes)
@@ -83,8 +83,9 @@ func (f *addition) describe(answer api.ClusterAnswer) string {
 	return out
 }
 
-// consequences describes the side effects of changing a registration, other than objects that are no longer served.
-func (f *addition) consequences(answer api.ClusterAnswer) (out []string) {
+// describeSideEffects returns a sentence for each side effect of changing a cluster's registration. It leaves out the
+// objects that would no longer be served, which printLosses reports.
+func (f *addition) describeSideEffects(answer api.ClusterAnswer) (out []string) {
 	if f.present.Server == "" {
 		return nil
 	}

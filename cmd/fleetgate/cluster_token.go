@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/client"
 )
 
-// issueToken issues the service account token for the replicas, and prints how long it is valid.
+// issueToken creates the service account token with which the replicas access a member cluster, and prints how long it
+// is valid.
 func (a *replicaClient) issueToken(ctx context.Context, person *registration.Person, expires bool) (
 	registration.Token, error) {
 	if !expires {
@@ -46,10 +47,10 @@ func formatLifetime(d time.Duration) string {
 // rightsTimeout is how long to wait for newly granted permissions to take effect.
 const rightsTimeout = 15 * time.Second
 
-// register sends a registration with each kubeconfig in turn, until the replicas accept one. It retries until patience
-// has elapsed, because new permissions take time to become effective.
+// register sends a cluster's registration with each kubeconfig in turn, until the replicas accept one. If they refuse
+// all, it retries until retryTimeout has elapsed, because new permissions take time to become effective.
 func (a *replicaClient) register(ctx context.Context, q api.RegisterRequest, kubeconfigs [][]byte,
-	patience time.Duration) error {
+	retryTimeout time.Duration) error {
 	for begin := time.Now(); ; {
 		var refusals []error
 		for _, k := range kubeconfigs {
@@ -61,16 +62,17 @@ func (a *replicaClient) register(ctx context.Context, q api.RegisterRequest, kub
 			}
 			refusals = append(refusals, err)
 		}
-		if time.Since(begin) >= patience {
+		if time.Since(begin) >= retryTimeout {
 			return errors.Join(slices.CompactFunc(refusals, func(a, b error) bool { return a.Error() == b.Error() })...)
 		}
-		if err := awaitNextTry(ctx); err != nil {
+		if err := sleepBeforeRetry(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitRights waits until the token in kubeconfig has all permissions on the API server that the user connects to.
+// awaitRights waits until the service account token in kubeconfig has all the permissions that Fleetgate needs. It asks
+// the member cluster's API server directly, at the address that the CLI's user connects to.
 func awaitRights(ctx context.Context, person *registration.Person, kubeconfig []byte, q api.RegisterRequest) error {
 	within, cancel := context.WithTimeout(ctx, rightsTimeout)
 	defer cancel()
@@ -93,13 +95,13 @@ func (a *replicaClient) awaitRightsOfReplicas(ctx context.Context, cluster strin
 		case last:
 			return missingPermissionError(answer.Checks[i].What, answer.Checks[i].Detail)
 		}
-		if err := awaitNextTry(ctx); err != nil {
+		if err := sleepBeforeRetry(ctx); err != nil {
 			return err
 		}
 	}
 }
 
-func awaitNextTry(ctx context.Context) error {
+func sleepBeforeRetry(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()

@@ -17,21 +17,21 @@ import (
 // clusterUpgrade contains the flags and the state of `fleetgate cluster upgrade`.
 type clusterUpgrade struct {
 	*replicaClient
-	all, dryRun, yes bool
-	context          string
-	timeout          time.Duration
+	allClusters, dryRun, yes bool
+	memberContext            string
+	timeout                  time.Duration
 
 	contexts registration.Contexts
 	replicas []api.Replica
 }
 
-// memberUpgrade is the plan for one member cluster.
+// memberUpgrade is the upgrade plan for one member cluster.
 type memberUpgrade struct {
 	registration.Upgrade
-	name    string
-	person  *registration.Person // nil if the command does not connect to the cluster
-	hasEdge bool                 // the cluster has edge replicas
-	err     error
+	name            string
+	userAccess      *registration.Person // the user's access to the cluster; nil if the command does not connect to it
+	hasEdgeReplicas bool                 // the cluster has edge replicas
+	err             error
 }
 
 // newClusterUpgrade returns `fleetgate cluster upgrade`.
@@ -50,9 +50,9 @@ func newClusterUpgrade(a *replicaClient) *cobra.Command {
 			"  fleetgate --context home cluster upgrade prod-eu --member-context admin@prod-eu",
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
-			case u.all == (len(args) > 0):
+			case u.allClusters == (len(args) > 0):
 				return usageError{errors.New("either name member clusters, or use --all")}
-			case u.context != "" && len(args) != 1:
+			case u.memberContext != "" && len(args) != 1:
 				return usageError{errors.New("--member-context is the context of one cluster: name exactly one")}
 			case u.timeout <= 0:
 				return usageError{errors.New("--timeout must be longer than 0")}
@@ -62,8 +62,8 @@ func newClusterUpgrade(a *replicaClient) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return u.run(cmd.Context(), args) },
 	}
 	fs := cmd.Flags()
-	fs.BoolVar(&u.all, "all", false, "upgrade all member clusters")
-	fs.StringVar(&u.context, "member-context", "", "kubeconfig context of the cluster (default: the first context "+
+	fs.BoolVar(&u.allClusters, "all", false, "upgrade all member clusters")
+	fs.StringVar(&u.memberContext, "member-context", "", "kubeconfig context of the cluster (default: the first context "+
 		"that leads to it, preferring contexts with its name or server)")
 	fs.BoolVar(&u.dryRun, "dry-run", false, "show what the command would change, and exit")
 	fs.BoolVar(&u.yes, "yes", false, "do not ask for confirmation")
@@ -77,14 +77,14 @@ func (u *clusterUpgrade) run(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	if err := u.awaitOneVersion(ctx); err != nil {
+	if err := u.awaitSameReplicaVersion(ctx); err != nil {
 		return err
 	}
 	u.contexts.Kubeconfig = u.person.Kubeconfig
 	plans, changes := make([]memberUpgrade, len(clusters)), 0
 	for i, c := range clusters {
 		plans[i].name = c.Name
-		plans[i].err = u.plan(ctx, c, &plans[i])
+		plans[i].err = u.planUpgrade(ctx, c, &plans[i])
 		if plans[i].err == nil {
 			changes += len(plans[i].Changes)
 		}
@@ -97,7 +97,7 @@ func (u *clusterUpgrade) run(ctx context.Context, names []string) error {
 		return err
 	}
 	for i := range plans {
-		if p := &plans[i]; p.err == nil && (p.hasEdge || len(p.Changes) > 0) {
+		if p := &plans[i]; p.err == nil && (p.hasEdgeReplicas || len(p.Changes) > 0) {
 			p.err = u.apply(ctx, *p)
 		}
 	}
@@ -119,12 +119,13 @@ func (u *clusterUpgrade) selectClusters(ctx context.Context, names []string) ([]
 		}
 	}
 	return slices.DeleteFunc(v.Clusters, func(c api.MemberCluster) bool {
-		return !u.all && !slices.Contains(names, c.Name)
+		return !u.allClusters && !slices.Contains(names, c.Name)
 	}), nil
 }
 
-// awaitOneVersion waits until all live replicas run the same version. Until then, the installation has no single image.
-func (u *clusterUpgrade) awaitOneVersion(ctx context.Context) error {
+// awaitSameReplicaVersion waits until all live replicas run the same version. Until then, it is not clear which image
+// the edge replicas should get.
+func (u *clusterUpgrade) awaitSameReplicaVersion(ctx context.Context) error {
 	var versions []string
 	err := poll(ctx, u.timeout, func(ctx context.Context) (bool, error) {
 		v, err := u.view(ctx, api.Query{Only: api.NoObjects})
@@ -159,8 +160,8 @@ func liveVersions(replicas []api.Replica) (out []string) {
 	return slices.Compact(out)
 }
 
-// plan determines the changes that a cluster needs, and stores them in p.
-func (u *clusterUpgrade) plan(ctx context.Context, c api.MemberCluster, p *memberUpgrade) (err error) {
+// planUpgrade determines the changes that a cluster needs, and stores them in p.
+func (u *clusterUpgrade) planUpgrade(ctx context.Context, c api.MemberCluster, p *memberUpgrade) (err error) {
 	r := c.Registration
 	if why := manualUpgradeHint(c); why != "" {
 		p.Notes = append(p.Notes, why)
@@ -168,16 +169,16 @@ func (u *clusterUpgrade) plan(ctx context.Context, c api.MemberCluster, p *membe
 			return nil
 		}
 	}
-	if u.context != "" {
-		p.person, err = u.contexts.Named(ctx, u.context, r.UID)
+	if u.memberContext != "" {
+		p.userAccess, err = u.contexts.Named(ctx, u.memberContext, r.UID)
 	} else {
-		p.person, err = u.contexts.Find(ctx, c.Name, r.Server, r.UID)
+		p.userAccess, err = u.contexts.Find(ctx, c.Name, r.Server, r.UID)
 	}
 	if err != nil {
 		return withHint(err, "name its context: fleetgate cluster upgrade "+c.Name+" --member-context CONTEXT")
 	}
 	if r.Origin == "" {
-		if err := p.person.PlanManifests(ctx, &p.Upgrade, r.Scope); err != nil {
+		if err := p.userAccess.PlanManifests(ctx, &p.Upgrade, r.Scope); err != nil {
 			return err
 		}
 	}
@@ -185,15 +186,15 @@ func (u *clusterUpgrade) plan(ctx context.Context, c api.MemberCluster, p *membe
 	if err != nil {
 		return err
 	}
-	if p.hasEdge, err = p.person.PlanEdge(ctx, &p.Upgrade, answer.Manifests); err != nil {
+	if p.hasEdgeReplicas, err = p.userAccess.PlanEdge(ctx, &p.Upgrade, answer.Manifests); err != nil {
 		return err
 	}
 	return u.addVoterNote(ctx, p, answer.Manifests)
 }
 
-// manualUpgradeHint explains how to upgrade the permissions of a cluster that this command does not manage. The
-// permissions of that cluster may belong to another service account, or be managed in a repository. It returns "" for a
-// cluster that `fleetgate cluster add` registered.
+// manualUpgradeHint returns a note on why this command does not upgrade a cluster's permissions, and how to do it by
+// hand. It returns "" for a cluster that `fleetgate cluster add` registered. The permissions of other clusters may
+// belong to another service account, or be managed in a repository.
 func manualUpgradeHint(c api.MemberCluster) string {
 	const apply = "fleetgate cluster add --print%s | kubectl --context CONTEXT apply --server-side -f -"
 	switch r := c.Registration; {
@@ -211,8 +212,9 @@ func manualUpgradeHint(c api.MemberCluster) string {
 	return ""
 }
 
-// addVoterNote adds a note on how to upgrade a cluster's voter, if the voter's image differs from the image in
-// edgeManifests. The group lacks a vote while the voter restarts, so the operator must choose when to restart it.
+// addVoterNote adds a note on how to upgrade the voting replica that runs in a member cluster, if its image differs
+// from the image in edgeManifests. The command does not upgrade it: the Raft group lacks a vote while that replica
+// restarts, so the operator must choose the moment.
 func (u *clusterUpgrade) addVoterNote(ctx context.Context, p *memberUpgrade, edgeManifests string) error {
 	pod := registration.VoterPod(p.name)
 	if !slices.ContainsFunc(u.replicas, func(r api.Replica) bool { return strings.HasPrefix(r.ID, pod+"-") }) {
@@ -222,7 +224,7 @@ func (u *clusterUpgrade) addVoterNote(ctx context.Context, p *memberUpgrade, edg
 	if err != nil {
 		return err
 	}
-	have, err := p.person.Image(ctx, strings.TrimSuffix(pod, "-0"))
+	have, err := p.userAccess.Image(ctx, strings.TrimSuffix(pod, "-0"))
 	if err == nil && have != want {
 		p.Notes = append(p.Notes, fmt.Sprintf("its voter does not run %s. While all other replicas are live, apply what "+
 			"fleetgate cluster voter %s prints", want, p.name))
@@ -236,32 +238,32 @@ func (u *clusterUpgrade) printPlan(p memberUpgrade) {
 	case p.err != nil:
 		_, _ = fmt.Fprintf(u.out, "%s cannot be upgraded\n", p.name)
 		return
-	case p.person == nil:
+	case p.userAccess == nil:
 		_, _ = fmt.Fprintf(u.out, "%s is not changed\n", p.name)
 	case len(p.Changes) == 0:
-		_, _ = fmt.Fprintf(u.out, "%s (context %s) needs no change\n", p.name, p.person.Context)
+		_, _ = fmt.Fprintf(u.out, "%s (context %s) needs no change\n", p.name, p.userAccess.Context)
 	default:
-		_, _ = fmt.Fprintf(u.out, "%s (context %s) needs these changes:\n", p.name, p.person.Context)
+		_, _ = fmt.Fprintf(u.out, "%s (context %s) needs these changes:\n", p.name, p.userAccess.Context)
 	}
 	for _, line := range slices.Concat(p.Changes, p.Notes) {
 		_, _ = fmt.Fprintln(u.out, "  "+line)
 	}
 }
 
-// apply carries out a plan. It waits for the edge replicas even if they did not change, because an earlier run may have
-// timed out.
+// apply carries out a cluster's upgrade plan, and waits until its edge replicas are ready. It waits even if they did
+// not change, because an earlier run may have changed them and then timed out.
 func (u *clusterUpgrade) apply(ctx context.Context, p memberUpgrade) error {
 	within, cancel := context.WithTimeout(ctx, u.timeout)
 	defer cancel()
-	if err := p.person.ApplyUpgrade(within, p.Upgrade); err != nil {
+	if err := p.userAccess.ApplyUpgrade(within, p.Upgrade); err != nil {
 		return err
 	}
 	said := ""
 	err := poll(ctx, u.timeout, func(ctx context.Context) (bool, error) {
-		if !p.hasEdge {
+		if !p.hasEdgeReplicas {
 			return true, nil
 		}
-		progress, err := p.person.EdgeProgress(ctx)
+		progress, err := p.userAccess.EdgeProgress(ctx)
 		if progress != "" && progress != said {
 			_, _ = fmt.Fprintf(u.out, "%s: %s\n", p.name, progress)
 			said = progress
@@ -270,7 +272,7 @@ func (u *clusterUpgrade) apply(ctx context.Context, p memberUpgrade) error {
 	})
 	if err != nil {
 		return fmt.Errorf("its edge replicas are not ready: %w; see kubectl --context %s -n %s describe pods", err,
-			p.person.Context, registration.Namespace)
+			p.userAccess.Context, registration.Namespace)
 	}
 	if len(p.Changes) > 0 || said != "" {
 		_, _ = fmt.Fprintf(u.out, "%s is upgraded\n", p.name)

@@ -48,7 +48,8 @@ func addWorkloadFlags(fs *pflag.FlagSet) func() *api.Workload {
 	}
 }
 
-// printManifests prints the manifests in a response. It fails if the replicas ignored the requested settings.
+// printManifests prints the manifests in a response. It fails if workload settings were requested but the replicas
+// ignored them, as earlier releases do.
 func (a *replicaClient) printManifests(answer api.ClusterAnswer, requested *api.Workload) error {
 	if requested != nil && answer.Workload == nil {
 		return errors.New("the replicas run an earlier release, which cannot adapt the manifests: upgrade them first")

@@ -22,10 +22,10 @@ const completionTimeout = 3 * time.Second
 // own name.
 var shellSafeName = regexp.MustCompile(`^[\w.:/@-]+$`)
 
-// nameSource specifies which objects a completion must fetch, and how to extract their names.
+// nameSource specifies which objects shell completion must fetch, and how to extract their names.
 type nameSource struct {
-	only    api.Objects
-	extract func(api.View) []string
+	objectsToFetch api.Objects
+	extract        func(api.View) []string
 }
 
 func (l listing[T]) names() nameSource {
@@ -37,9 +37,9 @@ func (l listing[T]) names() nameSource {
 	}}
 }
 
-// withoutKinds returns a source that strips the KIND/ prefix from each name.
-func (n nameSource) withoutKinds() nameSource {
-	return nameSource{n.only, func(v api.View) (names []string) {
+// withoutKindPrefix returns a source that strips the KIND/ prefix from each name.
+func (n nameSource) withoutKindPrefix() nameSource {
+	return nameSource{n.objectsToFetch, func(v api.View) (names []string) {
 		for _, name := range n.extract(v) {
 			names = append(names, name[strings.Index(name, "/")+1:])
 		}
@@ -62,9 +62,9 @@ func namespaceNames(v api.View) (names []string) {
 	return names
 }
 
-// argumentNames returns the source of names for a command's next argument, or false if there is nothing to complete.
-// given is the number of arguments typed so far. `cluster upgrade` takes any number of arguments.
-func argumentNames(command string, given int) (nameSource, bool) {
+// nameSourceForArgument returns the source of names for a command's next argument, or false if there is nothing to
+// complete. typedArgs is the number of arguments typed so far.
+func nameSourceForArgument(command string, typedArgs int) (nameSource, bool) {
 	var all []nameSource
 	switch command {
 	case "wait", "history", "drift":
@@ -72,9 +72,9 @@ func argumentNames(command string, given int) (nameSource, bool) {
 	case "rollback":
 		all = []nameSource{routes().names()}
 	case "route show":
-		all = []nameSource{routes().names().withoutKinds()}
+		all = []nameSource{routes().names().withoutKindPrefix()}
 	case "gateway show", "gateway bootstrap":
-		all = []nameSource{gateways().names().withoutKinds()}
+		all = []nameSource{gateways().names().withoutKindPrefix()}
 	case "proxy show", "proxy config":
 		all = []nameSource{proxies().names()}
 	case "replica drain", "replica transfer":
@@ -87,10 +87,10 @@ func argumentNames(command string, given int) (nameSource, bool) {
 	case "cluster upgrade":
 		return memberClusters().names(), true
 	}
-	if given >= len(all) {
+	if typedArgs >= len(all) {
 		return nameSource{}, false
 	}
-	return all[given], true
+	return all[typedArgs], true
 }
 
 // addCompletions registers shell completion for the arguments and flags that name objects known to the replicas.
@@ -98,18 +98,18 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 	contexts := func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return matchingCompletions(registration.ContextNames(a.person.Kubeconfig), typed)
 	}
-	flags := map[string]nameSource{"cluster": memberClusters().names(), "gateway": gateways().names().withoutKinds(),
+	flags := map[string]nameSource{"cluster": memberClusters().names(), "gateway": gateways().names().withoutKindPrefix(),
 		"namespace": {api.NoObjects, namespaceNames}, "replica": replicas().names()}
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		command := strings.TrimPrefix(cmd.CommandPath(), root.CommandPath()+" ")
-		if _, ok := argumentNames(command, 0); ok {
+		if _, ok := nameSourceForArgument(command, 0); ok {
 			cmd.ValidArgsFunction = a.completeArgument(command)
 		} else if command == "cluster add" {
 			cmd.ValidArgsFunction = contexts
 		}
 		for flag, names := range flags {
-			if cmd.Flags().Lookup(flag) != nil && !slices.Contains(offlineCommands, command) {
+			if cmd.Flags().Lookup(flag) != nil && !slices.Contains(commandsWithoutFlagCompletion, command) {
 				// Registration fails if the flag already has a completion function, which is then kept.
 				_ = cmd.RegisterFlagCompletionFunc(flag, a.completeNames(names))
 			}
@@ -122,13 +122,13 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 	_ = root.RegisterFlagCompletionFunc("context", contexts)
 }
 
-// offlineCommands lists the commands whose --cluster, --namespace and --gateway flags do not name objects known to the
+// commandsWithoutFlagCompletion lists the commands whose --cluster, --namespace and --gateway flags do not name objects known to the
 // replicas.
-var offlineCommands = []string{"serve", "recover", "replica remove", "proxy run", "translate", "convert"}
+var commandsWithoutFlagCompletion = []string{"serve", "recover", "replica remove", "proxy run", "translate", "convert"}
 
 func (a *replicaClient) completeArgument(command string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		names, ok := argumentNames(command, len(args))
+		names, ok := nameSourceForArgument(command, len(args))
 		if !ok {
 			return matchingCompletions(nil, typed)
 		}
@@ -136,14 +136,14 @@ func (a *replicaClient) completeArgument(command string) cobra.CompletionFunc {
 	}
 }
 
-// completeNames returns a completion function for the names that match the filters on the command line. It offers no
-// names if no replica responds.
+// completeNames returns a completion function that fetches names from the replicas, filtered by --cluster and
+// --namespace. It offers no names if no replica responds.
 func (a *replicaClient) completeNames(names nameSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
 		a.findsNamespace = !cmd.Flags().Changed("system-namespace")
-		q := api.Query{Only: names.only}
+		q := api.Query{Only: names.objectsToFetch}
 		q.Cluster, _ = cmd.Flags().GetString("cluster") // stays empty without the flag
 		q.Namespace, _ = cmd.Flags().GetString("namespace")
 		v, _ := a.view(ctx, q)

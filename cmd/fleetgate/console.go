@@ -35,7 +35,7 @@ func newConsoleCommand(a *replicaClient) *cobra.Command {
 	cmd.Flags().Uint16Var(&port, "port", 0, "port on 127.0.0.1 (default: any that is free)")
 	cmd.Flags().BoolVar(&noBrowser, "no-browser", false, "only print the address")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		// This request also connects the client, which the console's requests then share.
+		// Check that a replica answers. This also opens the connection that the console's requests then share.
 		if _, err := a.ask(cmd.Context(), api.Query{Only: api.NoObjects, OmitLive: true}); err != nil {
 			return err
 		}

@@ -92,8 +92,8 @@ func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
 		return usageError{err}
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(300)) // Nearly all of a conversion's allocations are short-lived.
-	f.Progress = conversionProgress(a.terminal)
-	in, err := f.read(ctx, a, convert.KindsOf(chosen))
+	f.Progress = newConversionProgressPrinter(a.terminal)
+	in, err := f.readInput(ctx, a, convert.KindsOf(chosen))
 	if err != nil {
 		return err
 	}
@@ -120,16 +120,16 @@ func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
 
 // parse parses the flag values, and returns the origins that they select.
 func (f *convertFlags) parse() (chosen []convert.Origin, err error) {
-	if f.Gateway, err = namespacedFlag("--gateway", f.gateway); err != nil {
+	if f.Gateway, err = parseNamespacedNameFlag("--gateway", f.gateway); err != nil {
 		return nil, err
 	}
 	if f.configMap != "" {
-		if f.ConfigMap, err = namespacedFlag("--configmap", f.configMap); err != nil {
+		if f.ConfigMap, err = parseNamespacedNameFlag("--configmap", f.configMap); err != nil {
 			return nil, err
 		}
 	}
 	if f.DefaultCertificate != "" {
-		if _, err = namespacedFlag("--default-certificate", f.DefaultCertificate); err != nil {
+		if _, err = parseNamespacedNameFlag("--default-certificate", f.DefaultCertificate); err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +142,7 @@ func (f *convertFlags) parse() (chosen []convert.Origin, err error) {
 	return chosen, nil
 }
 
-func namespacedFlag(flag, value string) (types.NamespacedName, error) {
+func parseNamespacedNameFlag(flag, value string) (types.NamespacedName, error) {
 	namespace, name, _ := strings.Cut(value, "/")
 	if namespace == "" || name == "" || strings.Contains(name, "/") {
 		return types.NamespacedName{}, fmt.Errorf("%s %s: want NAMESPACE/NAME", flag, value)
@@ -150,7 +150,7 @@ func namespacedFlag(flag, value string) (types.NamespacedName, error) {
 	return types.NamespacedName{Namespace: namespace, Name: name}, nil
 }
 
-func (f *convertFlags) read(ctx context.Context, a *replicaClient, kinds []convert.Kind) (*convert.Input, error) {
+func (f *convertFlags) readInput(ctx context.Context, a *replicaClient, kinds []convert.Kind) (*convert.Input, error) {
 	switch cluster := a.person.Context != "" || a.person.Kubeconfig != ""; {
 	case cluster && (len(f.files) > 0 || f.namespace != ""):
 		return nil, usageError{errors.New("-f and -n are for files: a cluster is converted as a whole")}
@@ -195,9 +195,9 @@ func (f *convertFlags) writeReport(result *convert.Result) (err error) {
 	return atomicfile.Write(f.report, text.Bytes(), 0o644)
 }
 
-// conversionProgress returns a function that prints a progress line every two seconds, so a short conversion prints
+// newConversionProgressPrinter returns a function that prints a progress line every two seconds, so a short conversion prints
 // none. It returns nil if stderr is redirected to a file, where the user wants to keep only the overview.
-func conversionProgress(t terminal) convert.Progress {
+func newConversionProgressPrinter(t terminal) convert.Progress {
 	if file, ok := escape.Exact(t.err).(*os.File); ok && !term.IsTerminal(int(file.Fd())) {
 		return nil
 	}

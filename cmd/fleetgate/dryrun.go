@@ -30,39 +30,40 @@ func withDryRun(dryRun *bool, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// readOnlyPosts lists the API paths that take a POST but change nothing.
-var readOnlyPosts = []string{"/v1/clusters/check", "/v1/clusters/losses", "/v1/rollback/preview",
+// readOnlyPostPaths lists the API paths that take a POST but change nothing.
+var readOnlyPostPaths = []string{"/v1/clusters/check", "/v1/clusters/losses", "/v1/rollback/preview",
 	"/v1/clusters/drain-progress"}
 
-// change posts a request to the group. In a dry run, it prints what the action would do, and returns errTried.
-func (a *replicaClient) change(ctx context.Context, page string, request any) ([]byte, error) {
-	if !a.dryRun || slices.Contains(readOnlyPosts, page) {
-		body, err := a.client().Change(ctx, page, request)
+// change posts a request to the given path of the replicas' admin API. In a dry run, it prints what the request would
+// do, and returns errTried.
+func (a *replicaClient) change(ctx context.Context, path string, request any) ([]byte, error) {
+	if !a.dryRun || slices.Contains(readOnlyPostPaths, path) {
+		body, err := a.client().Change(ctx, path, request)
 		return body, a.explain(err)
 	}
-	tried, err := a.sendDryRun(ctx, page, request)
+	tried, err := a.sendDryRun(ctx, path, request)
 	if err != nil {
 		return nil, err
 	}
 	var answer api.ClusterAnswer
-	_ = json.Unmarshal(tried.Answer, &answer) // Other response types have no notes.
+	_ = json.Unmarshal(tried.Answer, &answer) // Ignore the error: only a ClusterAnswer has notes to print.
 	a.printNotes(answer.Notes)
 	return nil, a.tried(tried.Action)
 }
 
 // sendDryRun sends a request as a dry run.
-func (a *replicaClient) sendDryRun(ctx context.Context, page string, request any) (api.DryRun, error) {
-	body, err := a.client().Change(ctx, api.DryRunPath(page), request)
+func (a *replicaClient) sendDryRun(ctx context.Context, path string, request any) (api.DryRun, error) {
+	body, err := a.client().Change(ctx, api.DryRunPath(path), request)
 	if err != nil {
 		err = fmt.Errorf("dry run: %w", a.explain(err))
 	}
 	return decodeAnswer[api.DryRun](body, err)
 }
 
-// decodeAnswer decodes a JSON response body. If failed is not nil, it returns that error instead.
-func decodeAnswer[T any](body []byte, failed error) (answer T, _ error) {
-	if failed != nil {
-		return answer, failed
+// decodeAnswer decodes a JSON response body. If requestErr is not nil, it returns that error instead.
+func decodeAnswer[T any](body []byte, requestErr error) (answer T, _ error) {
+	if requestErr != nil {
+		return answer, requestErr
 	}
 	if err := json.Unmarshal(body, &answer); err != nil {
 		return answer, fmt.Errorf("reading the answer: %w", err)
@@ -70,7 +71,7 @@ func decodeAnswer[T any](body []byte, failed error) (answer T, _ error) {
 	return answer, nil
 }
 
-// tried prints the action of a dry run that passed its checks, and returns errTried.
+// tried ends a dry run that passed its checks: it prints the action that would have been taken, and returns errTried.
 func (t terminal) tried(action string) error {
 	_, _ = fmt.Fprintf(t.out, "%s (dry run: nothing was changed)\n", escape.Line(action))
 	return errTried

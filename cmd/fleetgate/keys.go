@@ -36,7 +36,7 @@ func newKeysList(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-func keysTable(keys []api.Key, now time.Time, all bool) *table.Table {
+func keysTable(keys []api.Key, now time.Time, showAllBlockers bool) *table.Table {
 	t := &table.Table{Head: []string{"NAME", "FINGERPRINT", "AGE", "EXPIRES", "ALSO ACCEPTED", "PHASE", "WAITS FOR"}}
 	for _, k := range keys {
 		age, expires := table.Age(now, 0), "never"
@@ -51,7 +51,7 @@ func keysTable(keys []api.Key, now time.Time, all bool) *table.Table {
 			waits = []string{orNone("")}
 		}
 		addDetails(t, []string{k.Name, k.Fingerprint, age, expires, orNone(strings.Join(k.Others, ",")),
-			orNone(k.Phase)}, waits, all)
+			orNone(k.Phase)}, waits, showAllBlockers)
 	}
 	return t
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/dev"
 )
 
-// locate looks up the installation's namespace in the user's cluster, unless the user specified a namespace. It returns
-// the settings for reaching the installation. It ignores errors, because the next request hits the same error and
-// reports it.
+// locate returns the settings for reaching the Fleetgate installation. Unless the user specified a namespace, it first
+// looks up the namespace in which Fleetgate is installed. It ignores errors, because the next request hits the same
+// error and reports it.
 func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 	if !a.findsNamespace {
 		return a.person
@@ -33,19 +33,21 @@ func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 	return a.person
 }
 
-// fallbackTimeout limits the search for an installation in the current context, whose cluster may no longer exist.
-const fallbackTimeout = 5 * time.Second
+// currentContextTimeout limits the search for an installation in the current kubeconfig context, whose cluster may no
+// longer exist.
+const currentContextTimeout = 5 * time.Second
 
-// mayFallBack reports whether a command may fall back to the current kubeconfig context. Commands that change something
-// may not, so that they never reach a cluster by accident. Nor may `fleetgate wait`, which scripts run while `fleetgate
-// dev` is still starting.
+// mayFallBack reports whether a command that names no replicas may use the current kubeconfig context. Commands that
+// change something may not, so that they never change a cluster by accident. Nor may `fleetgate wait`: scripts run it
+// while `fleetgate dev` is still starting, and it must keep waiting for those local replicas.
 func mayFallBack(cmd *cobra.Command) bool {
 	return slices.Contains([]string{"status", "health", "console", "explain", "history", "drift", "list", "show"},
 		cmd.Name())
 }
 
-// fallsBack reports whether a command that names no replicas falls back to the current kubeconfig context. It falls
-// back if there is no sign of a local replica and Fleetgate is installed in that context. Only the first call checks.
+// fallsBack switches a command that names no replicas to the current kubeconfig context, and reports whether it did. It
+// switches if there is no sign of a local replica and Fleetgate is installed in that context. Calls after the first
+// return false.
 func (a *replicaClient) fallsBack() bool {
 	if a.currentContext == nil {
 		return false
@@ -55,13 +57,13 @@ func (a *replicaClient) fallsBack() bool {
 	if current == "" || hasLocalReplica() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), fallbackTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), currentContextTimeout)
 	defer cancel()
-	return a.tryContext(ctx, current)
+	return a.useContextIfInstalled(ctx, current)
 }
 
-// tryContext selects the current context if Fleetgate is installed there. It tells the user the outcome either way.
-func (a *replicaClient) tryContext(ctx context.Context, current string) bool {
+// useContextIfInstalled selects the current context if Fleetgate is installed there. It tells the user the outcome either way.
+func (a *replicaClient) useContextIfInstalled(ctx context.Context, current string) bool {
 	if _, err := a.locate(ctx).Transport(ctx, true); err != nil {
 		a.notice("the current context, %s, is not used: %v", current, err)
 		return false

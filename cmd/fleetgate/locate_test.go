@@ -69,7 +69,7 @@ func TestCurrentContextIsUsedOnlyWithAnInstallation(t *testing.T) {
 		homeCluster(t, status)
 		var said strings.Builder
 		a := &replicaClient{terminal: terminal{err: &said}, person: installation.CLIUser{Namespace: "fleetgate-system"}}
-		if used := a.tryContext(t.Context(), "home"); used != (want != "") || a.person.Context != want ||
+		if used := a.useContextIfInstalled(t.Context(), "home"); used != (want != "") || a.person.Context != want ||
 			!strings.Contains(said.String(), "current context, home") {
 			t.Errorf("with status %d: used = %t, the context is %q: %s", status, used, a.person.Context, &said)
 		}

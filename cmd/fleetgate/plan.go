@@ -23,10 +23,10 @@ import (
 
 // planFlags are the flags of `fleetgate plan`.
 type planFlags struct {
-	files, base, clusters, failOn         []string
-	namespace, format, log, host, gateway string
-	allClusters                           bool
-	timeout                               time.Duration
+	files, baseFiles, clusters, failOn          []string
+	namespace, format, replayLog, host, gateway string
+	allClusters                                 bool
+	timeout                                     time.Duration
 }
 
 // newPlanCommand returns `fleetgate plan`.
@@ -49,13 +49,13 @@ func newPlanCommand(a *replicaClient) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.StringArrayVarP(&f.files, "filename", "f", nil, "file, directory, or - for stdin; may be repeated")
-	fs.StringArrayVar(&f.base, "base", nil,
+	fs.StringArrayVar(&f.baseFiles, "base", nil,
 		"the manifests before the change; objects that only they have are deleted; may be repeated")
 	fs.StringVarP(&f.namespace, "namespace", "n", "", `namespace of objects that name none (default "default")`)
 	fs.StringArrayVar(&f.clusters, "cluster", nil,
 		"member cluster that gets the manifests; may be repeated (default: the only one)")
 	fs.BoolVar(&f.allClusters, "all-clusters", false, "every member cluster gets the manifests")
-	fs.StringVar(&f.log, "replay", "", "access log of Fleetgate or ingress-nginx, or - for stdin")
+	fs.StringVar(&f.replayLog, "replay", "", "access log of Fleetgate or ingress-nginx, or - for stdin")
 	fs.StringVar(&f.host, "host", "", "host of the requests whose lines in the log have none")
 	fs.StringVar(&f.gateway, "gateway", "", "NAMESPACE/NAME of the Gateway that gets the requests of the log "+
 		"(default: the Gateways that have the host)")
@@ -75,13 +75,13 @@ func newPlanCommand(a *replicaClient) *cobra.Command {
 // validateAndDefault validates the flags, and sets the defaults that depend on other flags.
 func (f *planFlags) validateAndDefault() error {
 	f.host = strings.ToLower(f.host)
-	inputs := slices.Concat(f.files, f.base, []string{f.log})
+	inputs := slices.Concat(f.files, f.baseFiles, []string{f.replayLog})
 	switch {
 	case len(f.files) == 0:
 		return errors.New("name manifests with -f")
 	case len(inputs)-len(slices.DeleteFunc(slices.Clone(inputs), func(name string) bool { return name == "-" })) > 1:
 		return errors.New("only one of -f, --base and --replay can read stdin")
-	case f.log == "" && f.host+f.gateway != "":
+	case f.replayLog == "" && f.host+f.gateway != "":
 		return errors.New("--host and --gateway need --replay")
 	case !accesslog.IsHost(f.host):
 		return fmt.Errorf("--host %s: want a host, such as shop.example.com", f.host)
@@ -89,7 +89,7 @@ func (f *planFlags) validateAndDefault() error {
 		return fmt.Errorf("--gateway %s: want NAMESPACE/NAME", f.gateway)
 	case f.allClusters && len(f.clusters) > 0:
 		return errors.New("use --cluster or --all-clusters, not both")
-	case len(f.failOn) == 0 && f.log == "":
+	case len(f.failOn) == 0 && f.replayLog == "":
 		f.failOn = []string{"refused", "protection"}
 	case len(f.failOn) == 0:
 		f.failOn = []string{"refused", "protection", "requests"}
@@ -116,9 +116,9 @@ func (a *replicaClient) runPlan(ctx context.Context, f *planFlags) error {
 		return err
 	}
 	log := &accesslog.Log{}
-	if f.log != "" {
+	if f.replayLog != "" {
 		if log, err = a.readLog(f); err != nil {
-			return fmt.Errorf("reading the log %s: %w", f.log, err)
+			return fmt.Errorf("reading the log %s: %w", f.replayLog, err)
 		}
 		report.Log = &log.Summary
 	}
@@ -139,7 +139,7 @@ func (a *replicaClient) runPlan(ctx context.Context, f *planFlags) error {
 // buildProposal reads the manifests of -f and --base, and returns the proposed change and the initial report.
 func (f *planFlags) buildProposal(stdin io.Reader) (plan.Proposal, *plan.Report, error) {
 	var contents [2]*gitops.Contents
-	for i, names := range [][]string{f.files, f.base} {
+	for i, names := range [][]string{f.files, f.baseFiles} {
 		files, err := gitops.Read(names, stdin)
 		if err = cmp.Or(err, plan.CheckSize(files)); err != nil {
 			return plan.Proposal{}, nil, err
@@ -147,11 +147,11 @@ func (f *planFlags) buildProposal(stdin io.Reader) (plan.Proposal, *plan.Report,
 		contents[i] = files.Load(f.namespace)
 	}
 	p, report, err := plan.Propose(contents[0], contents[1])
-	if c := contents[0]; err == nil && f.log == "" && len(c.Objects)+len(contents[1].Objects)+len(c.Problems)+
+	if c := contents[0]; err == nil && f.replayLog == "" && len(c.Objects)+len(contents[1].Objects)+len(c.Problems)+
 		len(c.Deferred)+len(c.Unrendered)+c.Charts == 0 {
 		err = errors.New("the manifests have no object that Fleetgate reads")
 	}
-	p.Replay, p.Gateway = f.log != "", f.gateway
+	p.Replay, p.Gateway = f.replayLog != "", f.gateway
 	return p, report, err
 }
 
@@ -178,13 +178,13 @@ func (f *planFlags) targetClusters(v api.View) ([]api.MemberCluster, error) {
 	}), nil
 }
 
-// progressInterval is the number of log lines or requests between two progress messages.
-const progressInterval = 100_000
+// itemsPerProgressMessage is the number of log lines or requests between two progress messages.
+const itemsPerProgressMessage = 100_000
 
 func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 	from := a.in
-	if f.log != "-" {
-		file, err := os.Open(f.log)
+	if f.replayLog != "-" {
+		file, err := os.Open(f.replayLog)
 		if err != nil {
 			return nil, err
 		}
@@ -192,7 +192,7 @@ func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 		from = file
 	}
 	log, err := accesslog.Read(from, func(lines int) {
-		if lines%progressInterval == 0 {
+		if lines%itemsPerProgressMessage == 0 {
 			_, _ = fmt.Fprintf(a.err, "read %d lines\n", lines)
 		}
 	})
@@ -210,8 +210,9 @@ func (a *replicaClient) readLog(f *planFlags) (*accesslog.Log, error) {
 	return log, nil
 }
 
-// requestPlan requests a plan from a replica that has reached the given index. The replica reads the log entries only
-// as fast as it compares them, so the upload shows its progress.
+// requestPlan uploads a proposed change and the access log's entries to a replica, and returns the resulting plan. The
+// replica must have applied the Raft log up to index. It reads the entries only as fast as it replays them, so the
+// progress of the upload is printed as the progress of the replay.
 func (a *replicaClient) requestPlan(ctx context.Context, timeout time.Duration, p plan.Proposal,
 	entries []accesslog.Entry, index uint64) (result plan.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -229,7 +230,7 @@ func (a *replicaClient) requestPlan(ctx context.Context, timeout time.Duration, 
 		encoder := json.NewEncoder(w)
 		err := encoder.Encode(p)
 		for i := 0; i < len(entries) && err == nil; i++ {
-			if err = encoder.Encode(&entries[i]); (i+1)%progressInterval == 0 {
+			if err = encoder.Encode(&entries[i]); (i+1)%itemsPerProgressMessage == 0 {
 				_, _ = fmt.Fprintf(a.err, "cluster %s: replayed %d of %d different requests\n", p.Cluster, i+1,
 					len(entries))
 			}
@@ -246,8 +247,9 @@ func (a *replicaClient) requestPlan(ctx context.Context, timeout time.Duration, 
 	return result, json.NewDecoder(body).Decode(&result)
 }
 
-// reportResult prints the report, and returns an error if the command must fail. The command also fails if a replay
-// could compare too little of the log.
+// reportResult prints the report, and returns an error if it has a finding of a kind in --fail-on. If --fail-on
+// includes requests, it also fails if no request of the access log could be compared, or too much of the log is
+// unreadable.
 func (f *planFlags) reportResult(out io.Writer, r *plan.Report) (err error) {
 	switch f.format {
 	case "":

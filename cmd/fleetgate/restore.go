@@ -20,7 +20,7 @@ import (
 )
 
 type restoreOptions struct {
-	key                     decryptFlags
+	decryption              decryptFlags
 	dataDir, keysDir, state string
 	keysOnly, yes, dryRun   bool
 	timeout                 time.Duration
@@ -43,7 +43,7 @@ func newRestoreCommand(a *replicaClient) *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	fs := cmd.Flags()
-	o.key.add(fs)
+	o.decryption.add(fs)
 	fs.BoolVar(&o.keysOnly, "keys-only", false, "on Kubernetes: create only the namespace with the group's keys and ID")
 	fs.StringVar(&o.dataDir, "data-dir", "", "outside of Kubernetes: empty data directory of the first replica")
 	fs.StringVar(&o.keysDir, "keys-dir", "", "with --data-dir: directory to which the backup's key files are written")
@@ -85,7 +85,7 @@ func (o restoreOptions) run(ctx context.Context, a *replicaClient, path string) 
 		defer func() { _ = f.Close() }()
 		in = f
 	}
-	b, err := o.key.open(in)
+	b, err := o.decryption.openBackup(in)
 	if err != nil {
 		return wrapFileError(path, err)
 	}
@@ -102,9 +102,9 @@ func (o restoreOptions) run(ctx context.Context, a *replicaClient, path string) 
 	return o.restoreToCluster(ctx, a, b)
 }
 
-// confirm asks the user to confirm that the old installation is gone, which a restore cannot check. A dry run ends
-// here.
-func (o restoreOptions) confirm(t terminal) error {
+// confirmOldInstallationGone asks the user to confirm that the old installation is gone, which a restore cannot check.
+// In a dry run, it returns errTried instead, which ends the command.
+func (o restoreOptions) confirmOldInstallationGone(t terminal) error {
 	if o.dryRun {
 		return t.tried("Installation: restored a backup")
 	}
@@ -120,7 +120,8 @@ func (o restoreOptions) restoreToStateDir(ctx context.Context, t terminal, b *ba
 	if err := o.writeFiles(t, b, layout.DataDir(), layout.KeyFile); err != nil {
 		return err
 	}
-	// All replicas start at once. The marker makes the other replicas wait for the first.
+	// `fleetgate dev` starts all replicas at once. The marker file says that the group already exists, so the other
+	// replicas wait for the restored one.
 	if _, _, err := group.FileMarker(layout.Marker()).Create(ctx, b.Summary.Group); err != nil {
 		return err
 	}
@@ -150,7 +151,7 @@ func (o restoreOptions) writeFiles(t terminal, b *backup.Backup, dataDir string,
 	if err := backup.CheckKeys(b.Keys, keyFile); err != nil {
 		return err
 	}
-	if err := o.confirm(t); err != nil {
+	if err := o.confirmOldInstallationGone(t); err != nil {
 		return err
 	}
 	if err := backup.WriteKeys(b.Keys, keyFile); err != nil {
@@ -177,7 +178,7 @@ func (o restoreOptions) restoreToCluster(ctx context.Context, a *replicaClient, 
 	} else if err != nil {
 		return err
 	}
-	if err := o.confirm(a.terminal); err != nil {
+	if err := o.confirmOldInstallationGone(a.terminal); err != nil {
 		return err
 	}
 	ctx, cancel := withOptionalTimeout(ctx, o.timeout)
@@ -191,13 +192,13 @@ func (o restoreOptions) restoreToCluster(ctx context.Context, a *replicaClient, 
 		return nil
 	}
 	_, _ = fmt.Fprintln(a.err, "\nThe keys are in place. Waiting for the replicas: install Fleetgate, if you have not.")
-	b.Keys = nil // the replicas read them from the Secret
+	b.Keys = nil // Do not send the keys: the replicas read them from the Secret that was just created.
 	return sendBackup(ctx, a, b)
 }
 
 // sendBackup sends a backup to the replicas once they run, and waits until they have a leader.
 func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
-	if err := a.keepTrying(ctx, func() error {
+	if err := a.retryWithNewConnection(ctx, func() error {
 		answer, err := a.client().Stream(ctx, "/v1/restore", "application/x-tar", b.Archive)
 		if err == nil {
 			_ = answer.Close()
@@ -206,7 +207,7 @@ func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	}); err != nil {
 		return fmt.Errorf("the state was not restored: %w", err)
 	}
-	if err := a.keepTrying(ctx, func() error {
+	if err := a.retryWithNewConnection(ctx, func() error {
 		v, err := a.view(ctx, api.Query{OmitLive: true})
 		if err == nil && v.Leader == "" {
 			return errors.New("the group has no leader")
@@ -220,9 +221,9 @@ func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	return nil
 }
 
-// keepTrying calls try every two seconds until it succeeds, a replica refuses, or ctx ends. Each call uses a new
+// retryWithNewConnection calls try every two seconds until it succeeds, a replica refuses, or ctx ends. Each call uses a new
 // connection, because replicas come and go while an installation starts.
-func (a *replicaClient) keepTrying(ctx context.Context, try func() error) (last error) {
+func (a *replicaClient) retryWithNewConnection(ctx context.Context, try func() error) (last error) {
 	for {
 		a.group = client.Client{}
 		err := try()

@@ -40,7 +40,7 @@ func newRouteShow(a *replicaClient) *cobra.Command {
 			if i > 0 {
 				_, _ = fmt.Fprintln(a.out)
 			}
-			describeRoute(a, g)
+			printRouteDetails(a, g)
 		}
 		return ledBy(v)
 	}
@@ -90,7 +90,7 @@ func (a *replicaClient) unknownRouteError(ctx context.Context, f *listFlags, arg
 	v, _ := a.view(ctx, routes().query(f)) // The view serves only for the suggestion, so errors are ignored.
 	names := routes().names()
 	if !strings.Contains(arg, "/") {
-		names = names.withoutKinds()
+		names = names.withoutKindPrefix()
 	}
 	return knownName("route", arg, slices.DeleteFunc(names.extract(v), func(name string) bool { return name == arg }))
 }
@@ -100,7 +100,7 @@ func (t terminal) line(depth int, format string, args ...any) {
 	_, _ = fmt.Fprintln(t.out, strings.Repeat("  ", depth)+escape.Line(fmt.Sprintf(format, args...)))
 }
 
-func describeRoute(a *replicaClient, g api.Graph) {
+func printRouteDetails(a *replicaClient, g api.Graph) {
 	r := g.Routes[0]
 	a.line(0, "%s %s/%s in cluster %s, generation %d", r.Kind, r.Namespace, r.Name, r.Cluster, r.Generation)
 	hostnames := slices.Clone(r.Hostnames)
@@ -137,11 +137,11 @@ func describeRoute(a *replicaClient, g api.Graph) {
 	}
 	for i, rule := range r.Rules {
 		a.line(1, "rule %d %s", i, rule.Name)
-		describeRule(a, rule, g.Backends)
+		printRuleDetails(a, rule, g.Backends)
 	}
 }
 
-func describeRule(a *replicaClient, rule api.GraphRule, backends []api.GraphBackend) {
+func printRuleDetails(a *replicaClient, rule api.GraphRule, backends []api.GraphBackend) {
 	for _, part := range []struct {
 		what  string
 		lines []string

@@ -43,7 +43,7 @@ func newStoreCommand(t terminal) *cobra.Command {
 	key.add(check.Flags())
 	addFormat(check, &format, "json, yaml")
 	check.RunE = func(_ *cobra.Command, args []string) error {
-		report, err := checkPath(t, args[0], key)
+		report, err := checkStoreOrBackup(t, args[0], key)
 		if err != nil {
 			return wrapFileError(args[0], err)
 		}
@@ -67,8 +67,8 @@ func (k *decryptFlags) add(fs *pflag.FlagSet) {
 	fs.StringVar(&k.identityFile, "identity-file", "", "decrypt the backup with a private key of age in this file")
 }
 
-// open decrypts, unpacks and verifies a backup.
-func (k decryptFlags) open(in io.Reader) (*backup.Backup, error) {
+// openBackup decrypts, unpacks and verifies a backup.
+func (k decryptFlags) openBackup(in io.Reader) (*backup.Backup, error) {
 	key, err := backup.NewKey(k.passphraseFile, k.identityFile)
 	if err != nil {
 		return nil, usageError{err}
@@ -80,7 +80,7 @@ func (k decryptFlags) open(in io.Reader) (*backup.Backup, error) {
 	return backup.Open(archive)
 }
 
-func checkPath(t terminal, path string, key decryptFlags) (api.StoreReport, error) {
+func checkStoreOrBackup(t terminal, path string, key decryptFlags) (api.StoreReport, error) {
 	if path == "-" {
 		return checkBackup(t.in, key)
 	}
@@ -107,7 +107,7 @@ func checkPath(t terminal, path string, key decryptFlags) (api.StoreReport, erro
 }
 
 func checkBackup(in io.Reader, key decryptFlags) (api.StoreReport, error) {
-	b, err := key.open(in)
+	b, err := key.openBackup(in)
 	if err != nil {
 		return api.StoreReport{}, err
 	}

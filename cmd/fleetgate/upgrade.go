@@ -37,7 +37,7 @@ func newUpgradeStatus(a *replicaClient) *cobra.Command {
 	addFormat(cmd, &format, "json, yaml")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait until all support the newest level")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		f, err := a.awaitFormat(cmd.Context(), timeout, func(f api.Format) bool { return len(f.Behind) == 0 })
+		f, err := a.awaitUpgradeState(cmd.Context(), timeout, func(f api.Format) bool { return len(f.Behind) == 0 })
 		if err != nil {
 			return err
 		}
@@ -53,8 +53,8 @@ func newUpgradeStatus(a *replicaClient) *cobra.Command {
 				Changes []api.ComingChange `json:"changes,omitempty"`
 			}{api.Version, "Upgrade", f, changes}, &table.Table{}, "")
 		} else {
-			printFormat(a.out, f)
-			printChanges(a.out, changes)
+			printUpgradeState(a.out, f)
+			printUpgradeChanges(a.out, changes)
 		}
 		if err == nil && len(f.Behind) > 0 {
 			return errFindings
@@ -82,7 +82,7 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 			!slices.ContainsFunc(f.Behind, func(l api.Laggard) bool { return !q.Force || l.Kind == api.LaggingReplica })
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		f, err := a.awaitFormat(cmd.Context(), timeout, free)
+		f, err := a.awaitUpgradeState(cmd.Context(), timeout, free)
 		if err != nil {
 			return err
 		}
@@ -90,9 +90,9 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		printChanges(a.out, changes)
+		printUpgradeChanges(a.out, changes)
 		if !free(f) {
-			printFormat(a.out, f)
+			printUpgradeState(a.out, f)
 			return errFindings
 		}
 		if f.Level < f.Target {
@@ -100,7 +100,7 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 				return err
 			}
 		}
-		printFormat(a.out, f)
+		printUpgradeState(a.out, f)
 		return nil
 	}
 	return withDryRun(&a.dryRun, cmd)
@@ -120,8 +120,9 @@ func (a *replicaClient) finishUpgrade(ctx context.Context, f api.Format, q api.F
 	return raised, err
 }
 
-// awaitFormat returns the leader's Format once it satisfies wanted, or when the timeout expires.
-func (a *replicaClient) awaitFormat(ctx context.Context, timeout time.Duration,
+// awaitUpgradeState polls the leader for the state of the upgrade until wanted returns true or the timeout expires. In
+// both cases it returns the last state.
+func (a *replicaClient) awaitUpgradeState(ctx context.Context, timeout time.Duration,
 	wanted func(api.Format) bool) (api.Format, error) {
 	var v api.View
 	err := poll(ctx, timeout, func(ctx context.Context) (bool, error) {
@@ -145,7 +146,7 @@ func (a *replicaClient) awaitFormat(ctx context.Context, timeout time.Duration,
 	return *v.Format, nil
 }
 
-func printFormat(w io.Writer, f api.Format) {
+func printUpgradeState(w io.Writer, f api.Format) {
 	switch {
 	case f.Level >= f.Target:
 		_, _ = fmt.Fprintf(w, "format level %d: no upgrade is left to finish\n", f.Level)

@@ -17,8 +17,9 @@ import (
 // to find them.
 const upgradeChangesTimeout = time.Minute
 
-// errChangesUnknown means that the replicas are too old to list the changes in this release.
-var errChangesUnknown = errors.New("the objects that this release answers differently can be named once all replicas " +
+// errUpgradeChangesUnknown means that the replicas run an older release than this program, so they cannot list the
+// objects whose behaviour this release changes.
+var errUpgradeChangesUnknown = errors.New("the objects that this release answers differently can be named once all replicas " +
 	"run it: run fleetgate check again then. The changes wait for fleetgate upgrade finish; the manual lists the " +
 	"changes that come at once")
 
@@ -30,47 +31,48 @@ func (a *replicaClient) fetchUpgradeChanges(ctx context.Context, f *api.Format,
 	case f != nil && f.Level >= max(f.Target, format.Newest):
 		return nil, nil
 	case f == nil || f.Target < format.Newest:
-		return nil, errChangesUnknown
+		return nil, errUpgradeChangesUnknown
 	}
 	c := *a.client()
 	c.Timeout = timeout
 	err := c.Read(ctx, "/v1/upgrade/changes", &changes)
 	if errors.Is(err, client.ErrUnknownCommand) {
-		return nil, errChangesUnknown
+		return nil, errUpgradeChangesUnknown
 	}
 	return changes, a.explain(err)
 }
 
-// pendingUpgradeChanges is like fetchUpgradeChanges, but only for an upgrade that is in progress. If the replicas
-// cannot list the changes, it prints a notice instead of failing. If optional is set, it treats every error that way.
+// pendingUpgradeChanges is like fetchUpgradeChanges, but returns nothing unless an upgrade is in progress. If the
+// replicas are too old to list the changes, it prints a notice instead of failing. If ignoreErrors is set, it does so
+// for every error.
 func (a *replicaClient) pendingUpgradeChanges(ctx context.Context, f api.Format,
-	optional bool) ([]api.ComingChange, error) {
+	ignoreErrors bool) ([]api.ComingChange, error) {
 	if f.Level >= f.Target {
 		return nil, nil
 	}
 	changes, err := a.fetchUpgradeChanges(ctx, &f, upgradeChangesTimeout)
-	if errors.Is(err, errChangesUnknown) || err != nil && optional {
+	if errors.Is(err, errUpgradeChangesUnknown) || err != nil && ignoreErrors {
 		a.notice("%v", err)
 		return nil, nil
 	}
 	return changes, err
 }
 
-// checkChanges returns the `fleetgate check` result for the changes that `upgrade finish` will activate. The changes do
+// checkUpgradeChanges returns the `fleetgate check` result for the changes that `upgrade finish` will activate. The changes do
 // not block an upgrade, so the check fails only if the replicas do not respond.
-func checkChanges(changes []api.ComingChange, err error) api.CheckPoint {
+func checkUpgradeChanges(changes []api.ComingChange, err error) api.CheckPoint {
 	const what = "upgrade finish"
 	switch {
 	case err != nil:
-		return newCheckPoint(what, errors.Is(err, errChangesUnknown), err.Error(), "see fleetgate status")
+		return newCheckPoint(what, errors.Is(err, errUpgradeChangesUnknown), err.Error(), "see fleetgate status")
 	case len(changes) == 0:
 		return newCheckPoint(what, true, "changes the answers of no object", "")
 	}
 	return newCheckPoint(what, true, "changes the answers of the objects below: prepare them before you run it", "")
 }
 
-// printChanges prints each change with its objects.
-func printChanges(w io.Writer, changes []api.ComingChange) {
+// printUpgradeChanges prints each change with its objects.
+func printUpgradeChanges(w io.Writer, changes []api.ComingChange) {
 	for _, c := range changes {
 		_, _ = fmt.Fprintf(w, "\nwith format level %d: %s\n", c.Level, escape.Line(c.What))
 		for _, o := range c.Objects {
@@ -88,7 +90,7 @@ func (a *replicaClient) printUnfinishedUpgrade(ctx context.Context, f *api.Forma
 	if f == nil || f.Level >= f.Target {
 		return
 	}
-	printFormat(a.out, *f)
+	printUpgradeState(a.out, *f)
 	changes, err := a.fetchUpgradeChanges(ctx, f, 0)
 	if err != nil {
 		_, _ = fmt.Fprintln(a.out, "finishing it may change the answers of some objects: see fleetgate upgrade status")

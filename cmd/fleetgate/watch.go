@@ -27,16 +27,16 @@ type watchEvent[T any] struct {
 // watcher prints the changes to the items of a list.
 type watcher[T any] struct {
 	listing[T]
-	client *replicaClient
-	format string
-	scope  scope
-	known  map[string]watchedItem[T] // keyed by the result of identity
-	widths []int                     // column widths so far; nil until the table header is printed
+	client    *replicaClient
+	format    string
+	scope     scope
+	lastItems map[string]watchedItem[T] // the items of the last update, keyed by watcher.identity
+	widths    []int                     // column widths so far; nil until the table header is printed
 }
 
 type watchedItem[T any] struct {
-	item T
-	text string // the item's displayText
+	item        T
+	fingerprint string // the item's outputFingerprint
 }
 
 // watch prints the items, and then their changes until ctx ends. It keeps retrying when replicas fail.
@@ -68,7 +68,9 @@ func (l listing[T]) watch(ctx context.Context, a *replicaClient, f *listFlags, s
 
 // pollItems waits until the items may have changed, and returns them.
 func (l listing[T]) pollItems(ctx context.Context, a *replicaClient, f *listFlags) ([]T, error) {
-	if l.page == "" { // Long-poll only for items from the view. A separate API path may change while the view does not.
+	// Long-poll only if the items come from the api.View. Items from another API path may change while the view does
+	// not.
+	if l.page == "" {
 		a.group.Wait = 10 * time.Second
 	}
 	v, err := a.view(ctx, l.query(f))
@@ -77,7 +79,7 @@ func (l listing[T]) pollItems(ctx context.Context, a *replicaClient, f *listFlag
 		a.group = client.Client{Timeout: a.group.Timeout}
 		return nil, err
 	case v.Edge == nil && (v.Leader == "" || v.Notice != ""):
-		// Items that this replica does not know about would look deleted.
+		// A replica without a leader may lack items, which would then be printed as deleted.
 		return nil, errors.New(cmp.Or(v.Notice, errNoLeader.Error()))
 	}
 	return l.items(ctx, a, f, v)
@@ -85,16 +87,16 @@ func (l listing[T]) pollItems(ctx context.Context, a *replicaClient, f *listFlag
 
 // update records the current items, and returns the differences from the previous items.
 func (w *watcher[T]) update(items []T) (events []watchEvent[T]) {
-	before := w.known
-	w.known = make(map[string]watchedItem[T], len(items))
+	before := w.lastItems
+	w.lastItems = make(map[string]watchedItem[T], len(items))
 	for _, item := range items {
-		id, now := w.identity(item), watchedItem[T]{item, w.displayText(item)}
+		id, now := w.identity(item), watchedItem[T]{item, w.outputFingerprint(item)}
 		if old, ok := before[id]; !ok {
 			events = append(events, watchEvent[T]{"ADDED", item})
-		} else if old.text != now.text {
+		} else if old.fingerprint != now.fingerprint {
 			events = append(events, watchEvent[T]{"MODIFIED", item})
 		}
-		w.known[id] = now
+		w.lastItems[id] = now
 		delete(before, id)
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
@@ -114,8 +116,9 @@ func (w *watcher[T]) identity(item T) string {
 	return cluster + "/" + namespace + "/" + w.name(item)
 }
 
-// displayText returns a text that changes whenever the output for an item changes, ignoring the item's age.
-func (w *watcher[T]) displayText(item T) string {
+// outputFingerprint returns a string for detecting changes: it differs whenever the output for an item differs,
+// ignoring the item's age.
+func (w *watcher[T]) outputFingerprint(item T) string {
 	if w.format == "" || w.format == "wide" {
 		_, rows := w.table([]T{item}, time.Unix(0, 0), w.scope).Cells(w.scope.wide)
 		return fmt.Sprintf("%q", rows)

@@ -12,9 +12,10 @@ import (
 	"time"
 )
 
-// Envoy's admin interface runs on the thread that loads configuration. Loading takes seconds for a listener with
-// thousands of tenants, while the worker threads keep serving. All Envoys of a fleet load at the same time. If a probe
-// timeout made them unready, the load balancer would lose all of them at once.
+// A ready Envoy that does not answer a probe within readyTimeout still counts as ready for up to maxBusyTime. Envoy's
+// admin interface runs on the thread that loads configuration, and loading a listener with thousands of tenants takes
+// seconds, while the worker threads keep serving. All Envoys of a fleet load at the same time, so if a timeout made
+// them unready, the load balancer would lose all of them at once.
 const (
 	readyTimeout = 2 * time.Second // less than the timeout of the kubelet's probe
 	maxBusyTime  = time.Minute
@@ -22,22 +23,22 @@ const (
 
 // readiness records whether an Envoy was ready before it stopped answering.
 type readiness struct {
-	socket  string        // path of the admin socket, which each Envoy creates anew
+	socket  string        // path of the admin socket; each new Envoy process recreates it
 	timeout time.Duration // 0 means readyTimeout
 
 	mu              sync.Mutex
-	readyAt         time.Time // time of the last answer; zero if that was not "ready"
-	socketCreatedAt time.Time // creation time of the socket that gave this answer
+	readyAt         time.Time // when Envoy last answered a probe; zero if the last probe did not find it ready
+	socketCreatedAt time.Time // creation time of the admin socket at that probe, which identifies the Envoy process
 }
 
 // serveReady answers a readiness probe. An Envoy that is too busy to respond stays ready for up to maxBusyTime.
 func (w *watch) serveReady(out http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), cmp.Or(w.ready.timeout, readyTimeout))
 	defer cancel()
-	created := w.ready.socketCreated()
+	created := w.ready.readSocketCreationTime()
 	status, state, err := w.probeEnvoy(ctx)
 	switch busy := ctx.Err() != nil; {
-	case err != nil && busy && w.ready.wasReady(time.Now()):
+	case err != nil && busy && w.ready.wasRecentlyReady(time.Now()):
 		status, state = http.StatusOK, "LIVE, and busy\n"
 	case err != nil:
 		status, state = http.StatusServiceUnavailable, "Envoy does not answer: "+err.Error()+"\n"
@@ -72,14 +73,14 @@ func (r *readiness) recordProbe(ready bool, created time.Time) {
 	}
 }
 
-// wasReady reports whether the current Envoy process reported ready within the last maxBusyTime.
-func (r *readiness) wasReady(now time.Time) bool {
+// wasRecentlyReady reports whether the current Envoy process reported ready within the last maxBusyTime.
+func (r *readiness) wasRecentlyReady(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return now.Sub(r.readyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() && r.socketCreatedAt.Equal(r.socketCreated())
+	return now.Sub(r.readyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() && r.socketCreatedAt.Equal(r.readSocketCreationTime())
 }
 
-func (r *readiness) socketCreated() time.Time {
+func (r *readiness) readSocketCreationTime() time.Time {
 	info, err := os.Stat(r.socket)
 	if err != nil {
 		return time.Time{}

@@ -52,7 +52,7 @@ func TestABusyEnvoyStaysReady(t *testing.T) {
 	expect("busy with its start", silent, 503)
 	expect("ready", 200, 200)
 	expect("busy", silent, 200)
-	if w.ready.wasReady(time.Now().Add(maxBusyTime)) {
+	if w.ready.wasRecentlyReady(time.Now().Add(maxBusyTime)) {
 		t.Error("an Envoy that hangs stays ready")
 	}
 	expect("unready", 503, 503)

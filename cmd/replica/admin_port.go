@@ -26,7 +26,8 @@ func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), 
 	server := &http.Server{Handler: port, TLSConfig: secure, ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug)}
-	// ReadHeaderTimeout also limits the TLS handshake, and the kubelet's probes wait this long for it on a slow node.
+	// Allow more time with TLS: ReadHeaderTimeout also limits the handshake, which can take long on a slow node. The
+	// kubelet's probes are willing to wait this long.
 	if secure != nil {
 		server.ReadHeaderTimeout = 30 * time.Second
 	}
@@ -78,5 +79,5 @@ func (r *replica) makeOperator() {
 		TouchFleet: r.statuses.TouchFleet}
 	r.operator.Planner.Live, r.operator.Planner.FindRemote = r.liveState, r.operator.RemotePlanner
 	r.restorer = &operate.Restorer{InHomeCluster: r.cfg.atHome(), Key: r.keys.Key, Config: r.groupConfig,
-		Marker: r.cfg.marker, Request: DataDir(r.cfg.DataDir).RequestRestore, Log: r.log}
+		Marker: r.cfg.marker, ScheduleRestore: DataDir(r.cfg.DataDir).RequestRestore, Log: r.log}
 }

@@ -56,14 +56,16 @@ func (r *replica) surveySource() survey.Source {
 	}
 	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, RequiredIndex: r.pipe.Due, Log: r.log,
 		Decrypt: r.keys.Key.Open, Leads: r.statuses.Leading,
-		Writes: func() bool { return len(r.statuses.WrittenClusters()) > 0 }, Cluster: written,
+		WritesAnyCluster: func() bool { return len(r.statuses.WrittenClusters()) > 0 }, WrittenCluster: written,
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 }
 
-// meterOf returns a Meter that collects request counters from the agents connected to all replicas.
+// meterOf returns a Meter that collects request counts from the agents of Envoys, whichever replica they are connected
+// to.
 func meterOf(r *replica) rates.Meter {
 	edges := func(ctx context.Context, fleet string, question []byte) [][]byte {
-		if _, err := r.membership.RequireGroup(); err != nil || r.feed == nil { // feed is set before the replica joins
+		// r.feed is safe to read once the replica is in a group, because it is set earlier.
+		if _, err := r.membership.RequireGroup(); err != nil || r.feed == nil {
 			return nil
 		}
 		return r.feed.AskAgents(ctx, fleet, question)

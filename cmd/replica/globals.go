@@ -5,7 +5,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// globalsOf returns a new controller for global policies. r.statuses must already be attached.
+// globalsOf returns a new controller for global policies. It reads fields of r.statuses, so r.statuses must be fully
+// set up first.
 func globalsOf(r *replica) *globals.Controller {
 	home := func() globals.Home {
 		if named, err := globals.ParseHome(r.cfg.GlobalPoliciesFrom); err == nil {

@@ -26,8 +26,8 @@ func (r *replica) openOnceLoaded(ctx context.Context, port *admin.Server) error 
 	return nil
 }
 
-// afterAssembly returns a wrapper that delays a task until everything in the store has been assembled. Without the
-// delay, a new leader would act on older state than its predecessor.
+// afterAssembly returns a wrapper that delays a task until the pipeline has processed every log entry that the store
+// had applied when the task started. Without the delay, a new leader would act on older state than its predecessor.
 func afterAssembly(pipe *serving.Pipeline, db *store.Store) func(func(context.Context)) func(context.Context) {
 	return func(task func(context.Context)) func(context.Context) {
 		return func(ctx context.Context) {
@@ -38,7 +38,7 @@ func afterAssembly(pipe *serving.Pipeline, db *store.Store) func(func(context.Co
 	}
 }
 
-// loadedMux registers handlers that wait until all clusters are loaded.
+// loadedMux is a call.Mux that delays each call until this replica has loaded all member clusters from its disk.
 type loadedMux struct {
 	mux  call.Mux
 	pipe *serving.Pipeline

@@ -20,7 +20,7 @@ func (r *replica) planEndpoint() admin.Endpoint {
 		Handler: r.inspector.WaitForIndex(handler), Parameters: admin.Parameters{admin.IndexParameter}}
 }
 
-// liveState returns the current state of a member cluster, which a plan uses as its baseline.
+// liveState returns the current state of a member cluster. `fleetgate plan` compares a proposed change with this state.
 func (r *replica) liveState(_ context.Context, cluster string) (live planner.Live, err error) {
 	s, source, read := r.membership.Session(), r.registry.Source(cluster), false
 	if s != nil && source != nil {
@@ -39,8 +39,8 @@ func (r *replica) liveState(_ context.Context, cluster string) (live planner.Liv
 	return live, nil
 }
 
-// spareMemory returns how many bytes are left below the memory limit of this replica's container, but at most half of
-// the machine's available memory.
+// spareMemory returns how many more bytes this replica may use. That is the smaller of two values: what is left below
+// its container's memory limit, and half of the machine's available memory.
 func spareMemory() int64 {
 	spare := cgroup.AvailableMemory(cgroup.MeminfoPath) / 2
 	if limit := cgroup.MemoryLimit(cgroup.Own); limit > 0 {

@@ -15,8 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 )
 
-// Identity returns the objects that let a new installation continue an existing group. They must exist in the
-// installation's namespace before its replicas start.
+// Identity describes the Kubernetes objects with which a new installation takes over an existing group: the Secret with
+// the group's keys, and the marker that names the group. They must exist in the installation's namespace before its
+// replicas start.
 func Identity(group string, entries map[string][]byte) installation.Identity {
 	return installation.Identity{Secret: keys.SecretName, Keys: entries, Marker: groupMap, Group: group}
 }
@@ -42,18 +43,19 @@ func (d DataDir) RequestRestore(file io.Reader) error {
 	return group.RequestRestore(d.storePath(), file)
 }
 
-// RecordRestore records that user has restored a backup. The replica adds the entry to the history at its next start.
+// RecordRestore records that the given user has restored a backup. The replica adds the entry to the history at its
+// next start.
 func (d DataDir) RecordRestore(user string) error {
 	return admin.WriteJournalFile(d.actions(), "restore", user, admin.RestoreAction)
 }
 
-// unfinishedRestore is the name of the file that RequestRestore leaves behind if its process is killed. The next
+// unfinishedRestoreFile is the name of the file that RequestRestore leaves behind if its process is killed. The next
 // restore replaces the file.
-const unfinishedRestore = "store.restore.new"
+const unfinishedRestoreFile = "store.restore.new"
 
 // RestoreInterrupted reports whether the directory holds an unfinished restore, and nothing else.
 func (d DataDir) RestoreInterrupted() bool {
-	_, err := os.Stat(filepath.Join(string(d), unfinishedRestore))
+	_, err := os.Stat(filepath.Join(string(d), unfinishedRestoreFile))
 	return err == nil && CheckUnused(string(d)) == nil
 }
 
@@ -64,7 +66,7 @@ func CheckUnused(dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" && e.Name() != unfinishedRestore { // The root of a new volume contains lost+found.
+		if e.Name() != "lost+found" && e.Name() != unfinishedRestoreFile { // The root of a new volume contains lost+found.
 			return fmt.Errorf("%w: %s is not empty; name a new directory", group.ErrHasState, dir)
 		}
 	}

@@ -17,17 +17,17 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 )
 
-// A role holds everything that differs between a member of the group and an edge replica. The replica calls the
-// functions in the order in which they are grouped below.
+// A role holds everything that differs between a member of the Raft group and an edge replica. Its fields are listed in
+// the order in which a starting replica uses them.
 type role struct {
 	membership *session.Membership
 
 	// These functions open the replica's keys and store.
 	openKeys func(*keys.Config) (*keys.Keyring, error)
-	// openStore sets replica.db, and returns records that include at least all secrets.
+	// openStore sets replica.db, and returns the stored records of all secrets. It may return other records too.
 	openStore func(context.Context) ([]*store.Record, error)
 
-	// These functions are needed to serve proxies. watch starts the monitor of the replica's health.
+	// newIssuer creates the issuer of certificates for traffic between member clusters.
 	newIssuer func(*seal.Key) (*serving.Issuer, error)
 	watch     func() (m *standing.Monitor, stop func(), err error)
 	// askOwner sends a request to the replica that owns a shard. It is nil on an edge replica, which has no peers to
@@ -36,12 +36,13 @@ type role struct {
 	// commitIndex returns a store index that includes everything that the group has committed so far.
 	commitIndex func(context.Context) (uint64, error)
 
-	// attach passes the final store and pipeline to the role's components.
+	// attach passes the store and the pipeline to the role's components. It is called once these two will no longer be
+	// replaced.
 	attach func()
 	// route registers the role's HTTP handlers on the certificate port.
 	route func(*http.ServeMux, *enroll.Server)
 
-	// These fields serve the admin port. measure adds the role's metrics, and describe adds its details to a view.
+	// The following fields supply the role's part of the admin API.
 	actions  string // the file of operators' actions that are not in the history yet, or ""
 	readyz   http.HandlerFunc
 	measure  func(*metrics.Replica)

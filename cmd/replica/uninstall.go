@@ -10,8 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// holdCall asks the leader whether a writer may add a finalizer to a GatewayClass. The leader removes the
-// installation's own finalizers when no GatewayClass has one, so it must learn of a new finalizer beforehand.
+// holdCall asks the leader whether a writer replica may add a finalizer to a GatewayClass. The leader must learn of a
+// new finalizer beforehand, because once no GatewayClass has one, it removes the finalizers that keep Fleetgate's own
+// objects from being deleted.
 const holdCall call.Call[call.Empty, bool] = "may-hold"
 
 func (r *replica) mayAddFinalizer(ctx context.Context) (bool, error) {
@@ -21,7 +22,8 @@ func (r *replica) mayAddFinalizer(ctx context.Context) (bool, error) {
 	return r.uninstall.MayHold(ctx)
 }
 
-// openInstall finds the Kubernetes objects that this replica was installed with, if it runs as a Pod.
+// openInstall sets up r.uninstall. In the home cluster, it also sets r.installed, which manages the Kubernetes objects
+// that this replica was installed with.
 func (r *replica) openInstall() error {
 	r.uninstall = uninstall.Watcher{RemoteVoter: r.cfg.VoterIn != "", Pod: r.cfg.Pod, Controllers: r.cfg.ControllerNames,
 		Log: r.log, Clusters: r.clustersWithFinalizers}
@@ -46,7 +48,8 @@ func (r *replica) clustersWithFinalizers() []uninstall.Cluster {
 		}
 	}
 	return uninstall.WithReports(all, func() map[string]shard.Report {
-		// Below this level, the leader reads all clusters itself, and other replicas may not report their finalizers.
+		// At format levels below format.Writers, the leader reads all clusters itself, and other replicas might not
+		// report finalizers.
 		if r.db.Level() < format.Writers {
 			return nil
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// write starts the writer's tasks. They act on the member clusters that the leader has assigned to this replica.
+// write starts the tasks that write to member clusters, such as status updates and the provisioning of Envoys. They act
+// only on the clusters that the leader has assigned to this replica.
 func (r *replica) write(start loop.Starter, w *writers.Local, envoys *fleets.Manager) {
 	run := func(what string, task func(context.Context)) { start(what, loop.Infallible(task)) }
 	run("following the leader", w.Follow)
@@ -38,13 +39,14 @@ func applyLeaderUpdate(r *replica, u *writers.Update) {
 	}
 	changed := r.dns.Mirror(u.Verdicts)
 	r.statuses.Review(u.Review)
-	if u.Full { // Updates may have been lost.
+	if u.Full { // The leader sends a full update when earlier updates may have been lost.
 		r.dns.PruneMirror(func(cluster string) bool { return u.Named[cluster].Session != "" })
 		for _, cluster := range changed {
 			r.statuses.ReviewCluster(cluster)
 		}
 	}
-	// The previous leader may have refused to allow a finalizer, so check the GatewayClasses again.
+	// This is a leader's first update. The previous leader may have refused to let this replica add a finalizer, so
+	// check the GatewayClasses again.
 	if u.Seq == 1 && len(r.statuses.WrittenClusters()) > 0 {
 		r.statuses.Touch(r.pipe.Assembled().Keys(record.KindClass))
 	}

@@ -35,7 +35,8 @@ func JudgeRollback(v api.View, q api.RollbackRequest, accepted api.RollbackAnswe
 	return judgeProxies(route.Proxies)
 }
 
-// judgeRolledBack returns whether proxies run the rollback of a route, in all member clusters that have it.
+// judgeRolledBack reports whether the target route is rolled back in every member cluster that has the route, and
+// whether all its proxies run the restored version.
 func (t Target) judgeRolledBack(v api.View) (Outcome, string) {
 	var sum *api.Count
 	for _, r := range v.Routes {
@@ -57,7 +58,8 @@ func (t Target) judgeRolledBack(v api.View) (Outcome, string) {
 	return judgeProxies(sum)
 }
 
-// judgeProxies reports whether all proxies of a route run its served version.
+// judgeProxies returns Reached if all counted proxies run the served version of a route, and otherwise Pending, each
+// with a message.
 func judgeProxies(c *api.Count) (Outcome, string) {
 	switch {
 	case c == nil:

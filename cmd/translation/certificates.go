@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// certificateFindings returns the problems with the certificates of listeners. It ignores stand-in certificates.
+// certificateFindings returns the problems with the certificates of listeners. It ignores the placeholder certificates
+// that stand in for Secrets missing from the manifests.
 func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api.Finding {
 	served := problems.ServedCertificates(state, func(plain, _ []byte) ([]byte, error) { return plain, nil })
 	declared := func(k record.Key) (problems.Certificate, bool) {

@@ -10,11 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// Policies and RouteFilters read data from Secrets and ConfigMaps, so the stand-ins for these objects need well-formed
-// data.
+// Policies and RouteFilters read data from Secrets and ConfigMaps. If the manifests lack such an object, its
+// placeholder (stand-in) therefore needs well-formed data.
 
-// dataKinds maps the name of each field that refers to data to the kind of object that holds the data.
-var dataKinds = map[string]string{"secretRef": "Secret", "clientIDRef": "Secret",
+// dataKindByField maps the name of each field that refers to data to the kind of object that holds the data.
+var dataKindByField = map[string]string{"secretRef": "Secret", "clientIDRef": "Secret",
 	"configMapRef": "ConfigMap", "caConfigMapRef": "ConfigMap"}
 
 // dataRef describes the value that a reference expects in a Secret or a ConfigMap.
@@ -24,7 +24,8 @@ type dataRef struct {
 	field       string // the field of the reference, such as "secretRef"; "" if it does not refer to data
 }
 
-// dataReferencesIn returns the references to data in the value of a field.
+// dataReferencesIn returns the references to Secret or ConfigMap data in value, which is the content of the named
+// field. holder is the name of the field that encloses that field.
 func dataReferencesIn(value any, holder, field, namespace string) (out []reference) {
 	switch value := value.(type) {
 	case []any:
@@ -32,7 +33,7 @@ func dataReferencesIn(value any, holder, field, namespace string) (out []referen
 			out = append(out, dataReferencesIn(item, holder, field, namespace)...)
 		}
 	case map[string]any:
-		if kind := dataKinds[field]; kind != "" {
+		if kind := dataKindByField[field]; kind != "" {
 			name, _ := value["name"].(string)
 			key, _ := value["key"].(string)
 			return []reference{{Ref: member.Ref{Kind: kind, Namespace: namespace, Name: name}, role: roleDependency,
@@ -45,7 +46,8 @@ func dataReferencesIn(value any, holder, field, namespace string) (out []referen
 	return out
 }
 
-// standInValue returns a well-formed dummy value for the reference. Like the stand-in certificate, it protects nothing.
+// standInValue returns a well-formed dummy value for the reference. The value is public, and must never be used as a
+// real credential. pair is the result of standInKeyPair.
 func (d dataRef) standInValue(pair map[string][]byte) string {
 	switch {
 	case d.field == "caConfigMapRef":
@@ -54,15 +56,15 @@ func (d dataRef) standInValue(pair map[string][]byte) string {
 		return "stand-in-id"
 	case d.parentField == "basic":
 		return "stand-in:{SHA}AAAAAAAAAAAAAAAAAAAAAAAAAAA="
-	case d.parentField == "keys": // The dummy public key is the base point of the curve.
+	case d.parentField == "keys": // The dummy public key is the base point of the P-256 curve.
 		return `{"keys": [{"kty": "EC", "crv": "P-256", "x": "axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY",` +
 			` "y": "T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU"}]}`
 	}
 	return "stand-in"
 }
 
-// addData adds the value that a reference expects to the stand-in of its Secret or ConfigMap.
-func (in *inputs) addData(r reference, pair map[string][]byte) {
+// addStandInData adds the value that a reference expects to the stand-in of its Secret or ConfigMap.
+func (in *inputs) addStandInData(r reference, pair map[string][]byte) {
 	if r.Kind == "Secret" {
 		in.putStandIn(&corev1.Secret{Type: corev1.SecretTypeOpaque}, r.Ref)
 	} else {
@@ -76,7 +78,7 @@ func (in *inputs) addData(r reference, pair map[string][]byte) {
 	switch o := in.standIns[r.Ref].(type) {
 	case *corev1.Secret:
 		data := map[string][]byte{key: []byte(value)}
-		maps.Copy(data, o.Data) // Copy the old map, since other stand-ins may share it.
+		maps.Copy(data, o.Data) // Fill a new map, since other stand-ins may share the old one.
 		o.Data = data
 	case *corev1.ConfigMap:
 		o.Data[key] = value

@@ -20,17 +20,18 @@ import (
 type inputs struct {
 	Config
 	*gitops.Contents
-	declared      map[member.Ref]member.Object
-	references    map[member.Ref][]reference
-	standIns      map[member.Ref]member.Object
-	origins       map[member.Ref]string // where each object with a stand-in will come from
-	issuedSecrets map[member.Ref]string // Secrets that cert-manager creates, mapped to the annotated object
+	declared   map[member.Ref]member.Object
+	references map[member.Ref][]reference
+	standIns   map[member.Ref]member.Object
+	origins    map[member.Ref]string // for each object with a stand-in, what will create the real one
+	// for each Secret that cert-manager creates, the Gateway or ListenerSet requesting it
+	certManagerSecrets map[member.Ref]string
 }
 
 func newInputs(contents *gitops.Contents, c Config) (*inputs, error) {
 	in := &inputs{Config: c, Contents: contents, declared: map[member.Ref]member.Object{},
 		references: map[member.Ref][]reference{}, standIns: map[member.Ref]member.Object{},
-		origins: map[member.Ref]string{}, issuedSecrets: map[member.Ref]string{}}
+		origins: map[member.Ref]string{}, certManagerSecrets: map[member.Ref]string{}}
 	for _, o := range contents.Objects {
 		ref, annotations := refOf(o), o.GetAnnotations()
 		in.declared[ref], in.references[ref] = o, referencesOf(o)
@@ -39,7 +40,7 @@ func newInputs(contents *gitops.Contents, c Config) (*inputs, error) {
 		}
 		for _, r := range in.references[ref] {
 			if r.Kind == "Secret" && r.Namespace == ref.Namespace && slices.Contains(parentKinds, ref.Kind) {
-				in.issuedSecrets[r.Ref] = ref.String()
+				in.certManagerSecrets[r.Ref] = ref.String()
 			}
 		}
 	}
@@ -53,7 +54,8 @@ func (in *inputs) all() []member.Object {
 	}))
 }
 
-// origin says where an object that the manifests do not declare will come from. It returns "" if nothing is known.
+// origin returns a phrase that says why an object that the manifests do not declare will still exist, such as "it is
+// assumed to exist". It returns "" if no reason is known.
 func (in *inputs) origin(ref member.Ref) string {
 	if known := in.origins[ref]; known != "" {
 		return known
@@ -63,13 +65,13 @@ func (in *inputs) origin(ref member.Ref) string {
 			return "it is assumed to exist"
 		}
 	}
-	if by := in.issuedSecrets[ref]; by != "" {
+	if by := in.certManagerSecrets[ref]; by != "" {
 		return "cert-manager creates it for " + by
 	}
 	return in.Origin(ref)
 }
 
-// assumePattern returns the element of Config.Assume that names an object.
+// assumePattern returns KIND/NAMESPACE/NAME, the form in which Config.Assume names an object.
 func assumePattern(ref member.Ref) string { return ref.Kind + "/" + ref.Namespace + "/" + ref.Name }
 
 // assumableKinds lists the kinds that Config.Assume may name.

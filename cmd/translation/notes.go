@@ -16,7 +16,7 @@ type Skipped struct {
 	Charts int `json:"charts,omitempty"`
 }
 
-// Notes returns the lines to print after the table: findings, a summary of skipped content, and hints.
+// Notes returns the lines to print below the table of results: findings, a summary of skipped content, and hints.
 func (t *Translation) Notes() (notes []string) {
 	for _, f := range t.Findings {
 		notes = append(notes, f.String())

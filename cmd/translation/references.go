@@ -16,11 +16,11 @@ import (
 // reference is a field of one object that names another.
 type reference struct {
 	member.Ref
-	role    refRole
-	group   string
-	section string
-	port    int32
-	data    dataRef
+	role        refRole
+	group       string
+	sectionName string
+	port        int32
+	data        dataRef
 }
 
 type refRole int
@@ -42,7 +42,7 @@ func refOf(o member.Object) member.Ref {
 	return member.Ref{Kind: o.GetObjectKind().GroupVersionKind().Kind, Namespace: o.GetNamespace(), Name: o.GetName()}
 }
 
-// referencesOf returns the references of an object. The object's defaults must already be set.
+// referencesOf returns the references from an object to other objects. The object's defaults must already be set.
 func referencesOf(o member.Object) []reference {
 	switch gvk := o.GetObjectKind().GroupVersionKind(); {
 	case gvk.Kind == "ServiceExport":
@@ -60,20 +60,20 @@ func referencesOf(o member.Object) []reference {
 	return nil
 }
 
-// referencesIn returns the references in a value. as is the role of the field that holds the value, or 0 if the field
-// is not a reference.
-func referencesIn(value any, as refRole, namespace string) (out []reference) {
+// referencesIn returns the references in an unstructured value. The second parameter is the role of the field that
+// holds the value, or 0 if that field is not a reference.
+func referencesIn(value any, role refRole, namespace string) (out []reference) {
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
-			out = append(out, referencesIn(item, as, namespace)...)
+			out = append(out, referencesIn(item, role, namespace)...)
 		}
 	case map[string]any:
-		if as != 0 {
+		if role != 0 {
 			text := func(name string) string { s, _ := value[name].(string); return s }
 			port, _ := value["port"].(int64)
 			ref := member.Ref{Kind: text("kind"), Namespace: cmp.Or(text("namespace"), namespace), Name: text("name")}
-			out = append(out, reference{ref, as, text("group"), text("sectionName"), int32(port), dataRef{}})
+			out = append(out, reference{ref, role, text("group"), text("sectionName"), int32(port), dataRef{}})
 		}
 		for _, name := range slices.Sorted(maps.Keys(value)) {
 			out = append(out, referencesIn(value[name], rolesByField[name], namespace)...)
@@ -83,6 +83,6 @@ func referencesIn(value any, as refRole, namespace string) (out []reference) {
 }
 
 // withRole returns the references that have the given role.
-func withRole(all []reference, as refRole) []reference {
-	return slices.DeleteFunc(slices.Clone(all), func(r reference) bool { return r.role != as })
+func withRole(all []reference, role refRole) []reference {
+	return slices.DeleteFunc(slices.Clone(all), func(r reference) bool { return r.role != role })
 }

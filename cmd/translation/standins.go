@@ -25,8 +25,8 @@ import (
 // A stand-in is a placeholder for an object that exists only in the cluster, such as the Service of a Helm chart. It
 // satisfies every reference to it, so that the compiler reports all other errors in the referring objects.
 
-// standInGroups maps the kinds that may get stand-ins to their groups.
-var standInGroups = func() map[string]string {
+// apiGroupByStandInKind maps the kinds that may get stand-ins to their API groups.
+var apiGroupByStandInKind = func() map[string]string {
 	out := map[string]string{"Secret": "", "ConfigMap": ""}
 	for _, name := range kinds.Names(kinds.Assumable) {
 		out[name] = kinds.Named(name).Group
@@ -34,8 +34,8 @@ var standInGroups = func() map[string]string {
 	return out
 }()
 
-// addStandIns adds a stand-in for each missing object whose origin is known, and for each GatewayClass in
-// Config.Classes.
+// addStandIns adds a stand-in for each referenced object that the manifests lack but that is known to be created
+// elsewhere, and for each GatewayClass in Config.Classes.
 func (in *inputs) addStandIns() error {
 	pair, err := standInKeyPair()
 	if err != nil {
@@ -51,7 +51,7 @@ func (in *inputs) addStandIns() error {
 	}
 	for _, o := range in.Objects {
 		for _, r := range in.references[refOf(o)] {
-			if in.isMissing(r) {
+			if in.refersToMissingObject(r) {
 				in.addStandIn(r, in.origin(r.Ref), pair)
 			}
 		}
@@ -59,14 +59,14 @@ func (in *inputs) addStandIns() error {
 	return nil
 }
 
-// isMissing reports whether a reference names an object that the manifests do not declare, and whose kind can have a
+// refersToMissingObject reports whether a reference names an object that the manifests do not declare, and whose kind can have a
 // stand-in.
-func (in *inputs) isMissing(r reference) bool {
+func (in *inputs) refersToMissingObject(r reference) bool {
 	if r.Kind == "ServiceImport" && in.declared[member.Ref{Kind: "ServiceExport", Namespace: r.Namespace,
 		Name: r.Name}] != nil {
 		return false
 	}
-	group, ok := standInGroups[r.Kind]
+	group, ok := apiGroupByStandInKind[r.Kind]
 	return ok && group == r.group && r.role != roleParent && in.declared[r.Ref] == nil
 }
 
@@ -76,7 +76,7 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 	}
 	in.origins[r.Ref] = origin
 	if r.data.field != "" {
-		in.addData(r, pair)
+		in.addStandInData(r, pair)
 		return
 	}
 	switch r.Kind {
@@ -112,9 +112,9 @@ func (in *inputs) putStandIn(o member.Object, ref member.Ref) {
 	}
 }
 
-// addPort adds the port that a reference names by number or by name.
+// addPort adds to a stand-in Service the port that a reference names by number or by name, for both TCP and UDP.
 func addPort(spec *corev1.ServiceSpec, r reference) {
-	name, number := r.section, r.port
+	name, number := r.sectionName, r.port
 	if name == "" {
 		name = fmt.Sprint("port-", number)
 	} else {
@@ -126,8 +126,8 @@ func addPort(spec *corev1.ServiceSpec, r reference) {
 	}
 }
 
-// standInKeyPair returns the data of a TLS Secret. It is always the same, so that two outputs can be compared. The key
-// protects nothing: its certificate has expired, and names no host.
+// standInKeyPair returns the data of a stand-in TLS Secret. The data is always the same, so that the outputs of two
+// runs can be compared. Publishing the key is harmless: its certificate has expired, and names no host.
 func standInKeyPair() (map[string][]byte, error) {
 	seed := sha256.Sum256([]byte("stand-in"))
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed[:])

@@ -43,16 +43,17 @@ const (
 // auditor explains why objects received no status from the compiler.
 type auditor struct {
 	*inputs
-	t                 *Translation
-	checked           map[string]bool     // objects with conditions
-	foreign           map[member.Ref]bool // whether an object, or all uses of a backend, belong to other controllers
-	mayHaveOwnGateway bool                // at least one Gateway or route parent may belong to Fleetgate
-	hasForeignGateway bool                // at least one Gateway belongs to another controller
+	translation *Translation
+	checked     map[string]bool // objects with conditions
+	// true if only other controllers serve the object or use the backend
+	belongsToOtherController map[member.Ref]bool
+	mayHaveOwnGateway        bool // at least one Gateway or route parent may belong to Fleetgate
+	hasForeignGateway        bool // at least one Gateway belongs to another controller
 }
 
 // audit fills in t.Unchecked, and returns the problems in the manifests that concern Fleetgate.
 func (t *Translation) audit(in *inputs) []member.Problem {
-	a := &auditor{inputs: in, t: t, checked: map[string]bool{}, foreign: map[member.Ref]bool{}}
+	a := &auditor{inputs: in, translation: t, checked: map[string]bool{}, belongsToOtherController: map[member.Ref]bool{}}
 	t.Each(func(object, _ string, _ []api.Condition) { a.checked[object] = true })
 	// The objects are sorted: GatewayClasses, then Gateways, then ListenerSets and routes.
 	for _, o := range in.Objects {
@@ -66,34 +67,34 @@ func (t *Translation) audit(in *inputs) []member.Problem {
 	a.mayHaveOwnGateway = a.mayHaveOwnGateway || slices.ContainsFunc(in.Deferred, func(d gitops.Deferred) bool {
 		return d.Ref.Kind == "Gateway"
 	})
-	a.dropExplainedParents()
+	a.pruneMissingParents()
 	a.auditPolicies()
 	a.auditReferences()
 	for _, s := range in.Deferred {
 		// Kinds that can have stand-ins are reported at the references to them.
-		if _, usable := standInGroups[s.Ref.Kind]; !usable {
-			a.add(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "", Unchecked{Reason: reasonNotRendered, Message: s.Why})
+		if _, usable := apiGroupByStandInKind[s.Ref.Kind]; !usable {
+			a.addUnchecked(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "", Unchecked{Reason: reasonNotRendered, Message: s.Why})
 		}
 	}
 	for _, u := range in.Unrendered {
-		a.add(u.File, "", Unchecked{Reason: reasonNotRendered, Message: u.Message})
+		a.addUnchecked(u.File, "", Unchecked{Reason: reasonNotRendered, Message: u.Message})
 	}
 	return a.relevantProblems()
 }
 
-func (a *auditor) add(object, part string, u Unchecked) {
+func (a *auditor) addUnchecked(object, part string, u Unchecked) {
 	u.Object, u.Part = object, part
-	a.t.Unchecked = append(a.t.Unchecked, u)
+	a.translation.Unchecked = append(a.translation.Unchecked, u)
 }
 
 // auditClassOrGateway records a GatewayClass or a Gateway as unchecked if Fleetgate does not serve it.
 func (a *auditor) auditClassOrGateway(ref member.Ref) {
 	u := a.whyNotServed(ref)
-	a.foreign[ref] = u.Reason == reasonOtherController
-	a.mayHaveOwnGateway = a.mayHaveOwnGateway || ref.Kind == "Gateway" && !a.foreign[ref]
-	a.hasForeignGateway = a.hasForeignGateway || ref.Kind == "Gateway" && a.foreign[ref]
+	a.belongsToOtherController[ref] = u.Reason == reasonOtherController
+	a.mayHaveOwnGateway = a.mayHaveOwnGateway || ref.Kind == "Gateway" && !a.belongsToOtherController[ref]
+	a.hasForeignGateway = a.hasForeignGateway || ref.Kind == "Gateway" && a.belongsToOtherController[ref]
 	if u.Reason != "" {
-		a.add(ref.String(), "", u)
+		a.addUnchecked(ref.String(), "", u)
 	}
 }
 
@@ -140,7 +141,7 @@ func (a *auditor) classNames() (names []string) {
 		name, _, _ := strings.Cut(class, "=")
 		names = append(names, name)
 	}
-	for _, class := range a.t.Classes {
+	for _, class := range a.translation.Classes {
 		names = append(names, class.Name)
 	}
 	return names
@@ -171,30 +172,30 @@ func (a *auditor) auditParents(ref member.Ref) {
 	for _, r := range parents {
 		u := a.whyParentNotServed(r)
 		foreign = foreign && u.Reason == reasonOtherController
-		// A route names its own missing parents in MissingParents.
+		// A route's missing parents are already listed in its MissingParents field.
 		own := u.Reason == reasonMissingParent && ref.Kind != "ListenerSet" && a.declared[r.Ref] == nil
 		if u.Reason != "" && !own && !said[r.Ref] {
-			a.add(ref.String(), "parent "+r.Namespace+"/"+r.Name, u)
+			a.addUnchecked(ref.String(), "parent "+r.Namespace+"/"+r.Name, u)
 		}
 		if u.Reason != "" {
 			said[r.Ref] = true
 		}
 	}
 	if len(said) == 0 && !a.checked[ref.String()] {
-		a.add(ref.String(), "", Unchecked{Reason: reasonNoParent, Message: "no Gateway serves it: name one as its parent"})
+		a.addUnchecked(ref.String(), "", Unchecked{Reason: reasonNoParent, Message: "no Gateway serves it: name one as its parent"})
 	}
-	a.foreign[ref], a.mayHaveOwnGateway = foreign, a.mayHaveOwnGateway || !foreign && len(parents) > 0
+	a.belongsToOtherController[ref], a.mayHaveOwnGateway = foreign, a.mayHaveOwnGateway || !foreign && len(parents) > 0
 	for _, r := range withRole(a.references[ref], roleDependency) {
-		before, used := a.foreign[r.Ref]
-		a.foreign[r.Ref] = foreign && (before || !used)
+		before, used := a.belongsToOtherController[r.Ref]
+		a.belongsToOtherController[r.Ref] = foreign && (before || !used)
 	}
 }
 
-// dropExplainedParents removes from MissingParents the parents that are not really missing. The compiler also lists the
-// Gateways of other controllers there, because it does not know them.
-func (a *auditor) dropExplainedParents() {
-	for i := range a.t.Routes {
-		r := &a.t.Routes[i]
+// pruneMissingParents removes from each route's MissingParents the parents that are not really missing. The compiler
+// never sees the Gateways of other controllers, so it lists them as missing too.
+func (a *auditor) pruneMissingParents() {
+	for i := range a.translation.Routes {
+		r := &a.translation.Routes[i]
 		parents := withRole(a.references[member.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}], roleParent)
 		r.MissingParents = slices.DeleteFunc(r.MissingParents, func(name string) bool {
 			return !slices.ContainsFunc(parents, func(p reference) bool {
@@ -208,7 +209,7 @@ func (a *auditor) dropExplainedParents() {
 // isForeignPolicy reports whether a policy with the given references affects only the traffic of other controllers.
 func (a *auditor) isForeignPolicy(all []reference) bool {
 	named := slices.Concat(withRole(all, roleTarget), withRole(all, roleParent))
-	if len(named) > 0 && !slices.ContainsFunc(named, func(r reference) bool { return !a.foreign[r.Ref] }) {
+	if len(named) > 0 && !slices.ContainsFunc(named, func(r reference) bool { return !a.belongsToOtherController[r.Ref] }) {
 		return true
 	}
 	return !a.mayHaveOwnGateway && a.hasForeignGateway
@@ -217,40 +218,40 @@ func (a *auditor) isForeignPolicy(all []reference) bool {
 var foreignPolicyResult = Unchecked{Reason: reasonOtherController,
 	Message: "it applies only to traffic of other controllers"}
 
-// auditPolicies records the policies that Fleetgate does not apply, and the unused backends of kinds that have a
-// status.
+// auditPolicies records as unchecked the policies that Fleetgate does not apply, and the unused backends whose kind has
+// a status.
 func (a *auditor) auditPolicies() {
-	a.t.Policies = slices.DeleteFunc(a.t.Policies, func(p Policy) bool {
+	a.translation.Policies = slices.DeleteFunc(a.translation.Policies, func(p Policy) bool {
 		ref := member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
 		others := len(p.Ancestors) == 0 && !record.HasTargets(p.Kind) && a.isForeignPolicy(a.references[ref])
 		a.checked[ref.String()] = !others
 		return others
 	})
-	for i := range a.t.Policies {
-		a.auditUnserved(&a.t.Policies[i])
+	for i := range a.translation.Policies {
+		a.auditUnservedPolicy(&a.translation.Policies[i])
 	}
 	for _, o := range a.Objects {
 		switch ref := refOf(o); {
 		case a.checked[ref.String()]:
 		case !strings.HasSuffix(ref.Kind, "Policy") && !kinds.Named(ref.Kind).Is(kinds.Backend|kinds.Status):
 		case a.isForeignPolicy(a.references[ref]):
-			a.add(ref.String(), "", foreignPolicyResult)
+			a.addUnchecked(ref.String(), "", foreignPolicyResult)
 		default:
-			a.add(ref.String(), "", Unchecked{Reason: reasonUnused, Message: "no Gateway of Fleetgate uses it"})
+			a.addUnchecked(ref.String(), "", Unchecked{Reason: reasonUnused, Message: "no Gateway of Fleetgate uses it"})
 		}
 	}
 }
 
-// auditUnserved records a valid policy as unchecked if its targets exist but, according to the manifests, are not
-// served. If that is an error, the targets report it. An AccessPolicy on the Gateway of another controller keeps its
-// bad condition, because it protects nothing there.
-func (a *auditor) auditUnserved(p *Policy) {
+// auditUnservedPolicy records a valid policy as unchecked if its targets exist in the manifests but are not served, and
+// removes its NotServed condition: if a target ought to be served, that target reports the error. An AccessPolicy on
+// the Gateway of another controller keeps the condition, because it protects nothing there.
+func (a *auditor) auditUnservedPolicy(p *Policy) {
 	bad, ref := api.FirstBad(p.Conditions), member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
 	if bad == nil || bad.Reason != assemble.ReasonNotServed ||
 		p.Kind == record.AccessPolicy && a.isForeignPolicy(a.references[ref]) {
 		return
 	}
-	a.add(ref.String(), "", Unchecked{Reason: reasonUnused, Message: bad.Message})
+	a.addUnchecked(ref.String(), "", Unchecked{Reason: reasonUnused, Message: bad.Message})
 	p.Conditions = slices.DeleteFunc(p.Conditions, func(c api.Condition) bool {
 		return c.Reason == assemble.ReasonNotServed
 	})
@@ -263,32 +264,32 @@ func (a *auditor) auditReferences() {
 	for _, o := range a.Objects {
 		ref, said := refOf(o), map[member.Ref]bool{}
 		for _, r := range a.references[ref] {
-			if !a.checked[ref.String()] || !a.isMissing(r) || said[r.Ref] {
+			if !a.checked[ref.String()] || !a.refersToMissingObject(r) || said[r.Ref] {
 				continue
 			}
 			said[r.Ref] = true
 			if origin := a.origins[r.Ref]; origin != "" {
-				a.add(ref.String(), r.String(), Unchecked{Reason: reasonElsewhere, Message: origin})
+				a.addUnchecked(ref.String(), r.String(), Unchecked{Reason: reasonElsewhere, Message: origin})
 			} else if a.standIns[r.Ref] != nil {
-				// The Service is only a stand-in for a ServiceImport of the same name, so no condition reports it as
-				// missing.
-				a.add(ref.String(), r.String(), Unchecked{Reason: "NotFound", Bad: true,
+				// This Service is missing, but has a stand-in because a ServiceImport of the same name needed one. So
+				// the compiler found it, and no condition reports it as missing.
+				a.addUnchecked(ref.String(), r.String(), Unchecked{Reason: "NotFound", Bad: true,
 					Message: "it does not exist: create it"})
 			} else if !a.Refused[r.Ref] {
 				lacking[assumePattern(r.Ref)] = true
 			}
 		}
 	}
-	a.t.lacking = slices.Sorted(maps.Keys(lacking))
+	a.translation.lacking = slices.Sorted(maps.Keys(lacking))
 }
 
 // relevantProblems returns the problems in the manifests, except for problems with policies that other controllers
 // implement for their own Gateways.
 func (a *auditor) relevantProblems() []member.Problem {
 	others := map[member.Problem]bool{}
-	for _, s := range a.Contents.Policies {
+	for _, s := range a.Contents.ForeignPolicies {
 		if a.isForeignPolicy(referencesIn(s.Spec, 0, s.Ref.Namespace)) {
-			a.add(s.Ref.String(), "", foreignPolicyResult)
+			a.addUnchecked(s.Ref.String(), "", foreignPolicyResult)
 			others[s.Problems[0]] = true
 		}
 	}

@@ -17,14 +17,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy that reads the client's address depends on how its Gateway detects that address. If the Gateway does not
-// know how to detect it, the policy denies all requests. If the detected address may not be the client's, the policy's
-// status says so.
+// A policy that reads the client's IP address depends on how its Gateway detects that address. If the Gateway's
+// detection settings are unknown, the policy denies all requests. If the detected address may not be the client's, the
+// policy's status says so.
 
 // addressing describes how reliably a Gateway detects the addresses of its clients.
 type addressing struct {
-	unknown       bool      // see record.ReasonAddressesUnknown
-	whyUnreliable policyGap // why detection may differ from the Gateway's spec; zero if it does not
+	// the Gateway's detection settings are unknown; see record.ReasonAddressesUnknown
+	clientAddressUnknown bool
+	whyUnreliable        policyGap // why detection may differ from the Gateway's spec; zero if it does not
 	// whyHiddenHTTP and whyHiddenL4 explain why the fleet's Service hides client addresses from HTTP and L4 listeners,
 	// if Fleetgate runs the fleet. They are empty if the addresses are visible.
 	whyHiddenHTTP, whyHiddenL4 string
@@ -38,7 +39,7 @@ const msgHiddenByService = "its Service has externalTrafficPolicy Cluster, so th
 func addressingOf(l live, cur *decoded) (out addressing) {
 	r := l.value.(*record.Gateway)
 	if newest, ok := cur.value.(*record.Gateway); ok && cur.err == nil && !edgeOf(r).FindsClientsAs(edgeOf(newest)) {
-		out.whyUnreliable = policyGap{reason: gapNotLive(l).reason,
+		out.whyUnreliable = policyGap{reason: gapForUnservedVersion(l).reason,
 			message: "the Gateway's newest version, which finds the " +
 				"addresses of clients otherwise, is not served: see its status"}
 	}
@@ -49,7 +50,7 @@ func addressingOf(l live, cur *decoded) (out addressing) {
 	for _, p := range r.Problems {
 		switch p.Reason {
 		case record.ReasonAddressesUnknown:
-			out.unknown, out.whyUnreliable = true, invalid("the addresses of clients are unknown, so all requests "+
+			out.clientAddressUnknown, out.whyUnreliable = true, invalid("the addresses of clients are unknown, so all requests "+
 				"are denied")
 		case record.ReasonAddressesAssumed:
 			out.whyUnreliable = invalid("it finds the addresses of clients as the last valid ones said")
@@ -73,9 +74,10 @@ func edgeOf(r *record.Gateway) *record.Edge {
 	return r.Infrastructure.Edge
 }
 
-// addTrustedRangesHash adds a hash of the trusted ranges to the filter chain for direct clients, so that Envoy drains
-// the chain when the ranges change. Otherwise a load balancer that has just become trusted would keep its connections
-// on that chain, where every client appears to have the load balancer's address.
+// addTrustedRangesHash adds a hash of the trusted proxies' address ranges to the filter chain for all other clients. A
+// change of the ranges then changes the chain, and Envoy drains its connections. Otherwise a load balancer that has
+// just become trusted would keep its connections on that chain, where every client appears to have the load balancer's
+// address.
 func (g *gateway) addTrustedRangesHash(c *listenerv3.FilterChain) {
 	ranges := g.edge().TrustedRanges
 	if len(ranges) == 0 || len(c.GetFilterChainMatch().GetDirectSourcePrefixRanges()) > 0 ||
@@ -89,38 +91,39 @@ func (g *gateway) addTrustedRangesHash(c *listenerv3.FilterChain) {
 
 // failsClosed reports whether a policy denies all requests because client addresses are unknown.
 func (a addressing) failsClosed(p *record.Attached) bool {
-	return a.unknown && p.Enforces() && p.Guard.ReadsAddress()
+	return a.clientAddressUnknown && p.Enforces() && p.Guard.ReadsAddress()
 }
 
-func (a addressing) problem(p *record.Attached) record.Problem {
+func (a addressing) unknownAddressProblem(p *record.Attached) record.Problem {
 	return notEnforcedProblem(fmt.Sprintf("AccessPolicy %s depends on the client's address, but %s", p.Policy.Name,
 		a.whyUnreliable.message))
 }
 
-// closeListener makes the filters of a listener fail closed if one of its policies needs client addresses that are
-// unknown. It returns f, which may be nil.
+// closeListener makes a listener's filters fail closed if one of its policies reads the client's address and the
+// Gateway cannot detect that address. It returns its argument, which may be nil.
 func (a addressing) closeListener(f *listenerFilters) *listenerFilters {
 	if f != nil {
 		if at := slices.IndexFunc(f.policies.access, a.failsClosed); at >= 0 {
-			f.close(a.problem(f.policies.access[at]))
+			f.close(a.unknownAddressProblem(f.policies.access[at]))
 		}
 	}
 	return f
 }
 
-// closesRule reports whether a route's rule fails closed because one of its policies needs client addresses that are
-// unknown.
+// closesRule reports whether a route's rule fails closed because one of its policies reads the client's address and the
+// Gateway cannot detect that address.
 func (a addressing) closesRule(r *record.Route, rule int) bool {
-	return a.unknown && slices.ContainsFunc(r.Policies, func(p record.Attached) bool {
+	return a.clientAddressUnknown && slices.ContainsFunc(r.Policies, func(p record.Attached) bool {
 		return slices.Contains(p.Rules, rule) && a.failsClosed(&p)
 	})
 }
 
-// closedRules returns a problem for each policy of a route that needs client addresses that are unknown.
+// closedRules returns a problem for each policy of a route that fails closed because the Gateway cannot detect client
+// addresses.
 func (a addressing) closedRules(r *record.Route) (out []record.Problem) {
 	for i := range r.Policies {
 		if p := &r.Policies[i]; len(p.Rules) > 0 && a.failsClosed(p) {
-			out = append(out, a.problem(p))
+			out = append(out, a.unknownAddressProblem(p))
 		}
 	}
 	return out
@@ -134,7 +137,7 @@ func (a addressing) failClosedGlobal(p *record.GlobalPolicy) *record.GlobalPolic
 	}
 	out := *p
 	out.Filters = [][]byte{denyAllFilter}
-	out.Attached.Guard = &record.Guard{Problem: new(a.problem(&p.Attached))}
+	out.Attached.Guard = &record.Guard{Problem: new(a.unknownAddressProblem(&p.Attached))}
 	if p.Attached.Guard.Addresses != nil {
 		out.Attached.Guard.Addresses = &record.Addresses{Deny: allAddresses}
 	}
@@ -148,7 +151,7 @@ var denyAllFilter = func() []byte {
 	if err != nil {
 		panic(err) // The message is constant, so an error is a bug in this package.
 	}
-	b, _ := proto.Marshal(packed) // An Any has only a name and bytes.
+	b, _ := proto.Marshal(packed) // This cannot fail: an Any has only a type name and bytes.
 	return b
 }()
 
@@ -172,8 +175,9 @@ func (g *gateway) whyClientIPHidden(u policyUse, l live, entries []record.Attach
 	return g.addressing.whyHiddenHTTP
 }
 
-// Behind returns the status, adjusted for fleets that run behind a Service that Fleetgate created. That Service may
-// hide client addresses from the policy. provisioned reports whether Fleetgate runs a fleet.
+// Behind returns the status with a warning condition for each Gateway whose Service hides client addresses from the
+// policy. This applies only to fleets that Fleetgate runs, because only then has Fleetgate created the Service.
+// provisioned reports whether Fleetgate runs a fleet.
 func (s PolicyStatus) Behind(provisioned func(fleet string) bool) PolicyStatus {
 	s.Ancestors = slices.Clone(s.Ancestors)
 	for i, a := range s.Ancestors {

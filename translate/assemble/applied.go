@@ -10,7 +10,7 @@ import (
 type Applied struct {
 	record.Attached
 	Owner record.Object // the object whose record lists the policy
-	// ReplacedBy is the section's AccessPolicy that applies instead of this policy, or nil if there is none.
+	// ReplacedBy is the listener's own AccessPolicy that applies instead of this policy, or nil if there is none.
 	ReplacedBy *record.Object
 	Global     bool // the policy is a global policy that selects Owner
 	// Forged lists the client-supplied headers that are removed before Owner's auth checks. It is set only if Owner is
@@ -21,8 +21,7 @@ type Applied struct {
 // HostPolicies describes the policies and filters that run before the routes of a host.
 type HostPolicies struct {
 	Applied []Applied // the Gateway's policies, then the ListenerSet's; each from least to most specific
-	// Filters means that the listener has filters of its own. They run after the AccessPolicies, and both then run
-	// before CORS.
+	// Filters means that the listener has filters of its own. The order is then: AccessPolicies, these filters, CORS.
 	Filters bool
 	Closed  string // why the listener's policies deny all requests; empty if they do not
 	// Vouched lists the headers that the listener's own filters may set.
@@ -63,13 +62,13 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 			out.Vouched = append(out.Vouched, c.Sets...)
 		}
 	}
-	out.Applied = guard.policies.appliedFrom(g.record.Object, g.record.Policies)
+	out.Applied = guard.policies.appliedPoliciesOf(g.record.Object, g.record.Policies)
 	if l != nil && l.set != nil {
-		out.Applied = append(out.Applied, guard.policies.appliedFrom(l.set.record.Object, l.set.record.Policies)...)
+		out.Applied = append(out.Applied, guard.policies.appliedPoliciesOf(l.set.record.Object, l.set.record.Policies)...)
 	}
 	for i, a := range out.Applied {
 		out.Applied[i].Forged = guard.owners[1].stripHeaders
-		if guard.policies.gatewayCount > 0 && a.Owner == g.record.Object {
+		if guard.policies.gatewayPolicyCount > 0 && a.Owner == g.record.Object {
 			out.Applied[i].Forged = guard.owners[0].stripHeaders
 		}
 		if guard.crowded && a.Guard != nil && a.Guard.Reports {
@@ -79,9 +78,10 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 	return out
 }
 
-// appliedFrom returns the owner's policies that apply to the listener, and any AccessPolicy of the whole owner that
-// they replace.
-func (p listenerPolicies) appliedFrom(owner record.Object, policies []record.Attached) (out []Applied) {
+// appliedPoliciesOf returns those policies of a Gateway or ListenerSet (owner) that apply to the listener. It also
+// returns, with ReplacedBy set, each AccessPolicy that targets the whole owner but is replaced by the listener's own
+// policy.
+func (p listenerPolicies) appliedPoliciesOf(owner record.Object, policies []record.Attached) (out []Applied) {
 	var guard *record.Attached
 	for i := range policies {
 		if a := &policies[i]; guard == nil && a.Enforces() && slices.Contains(p.access, a) {

@@ -7,10 +7,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Around returns the records that affect the requests which a route can match, with its stored contents or with the
-// contents in others. It omits the routes of other hosts, and their backends.
+// Around returns the records that can affect the requests of a route. It considers the route's stored contents and the
+// additional contents in others. It omits the routes that share no host with any of these contents, and the backends
+// that only those routes use.
 func (r Records) Around(route record.Key, others []record.Content) Records {
-	versions := r.changes[route].versions(route.Kind)
+	versions := r.changes[route].decodedContents(route.Kind)
 	for _, c := range others {
 		versions = append(versions, decode(route.Kind, &Content{Content: c}))
 	}
@@ -25,7 +26,7 @@ func (r Records) Around(route record.Key, others []record.Content) Records {
 	use(versions)
 	meets := func(d *decoded) bool { return slices.ContainsFunc(versions, d.sharesHost) }
 	for k, c := range r.changes {
-		own := c.versions(k.Kind)
+		own := c.decodedContents(k.Kind)
 		unrelated := k.Kind == record.KindRoute && !slices.ContainsFunc(own, meets)
 		if !unrelated && k.Kind != record.KindBackend && k.Kind != record.KindEndpoints {
 			out.changes[k] = c
@@ -40,8 +41,8 @@ func (r Records) Around(route record.Key, others []record.Content) Records {
 	return out
 }
 
-// versions returns the current, previous and rollback contents of a change, decoded.
-func (c Change) versions(kind record.Kind) (out []*decoded) {
+// decodedContents returns the current, previous and rollback contents of a change, decoded.
+func (c Change) decodedContents(kind record.Kind) (out []*decoded) {
 	all := []*Content{c.Cur, c.Prev}
 	if c.Rollback != nil {
 		all = append(all, c.Rollback.Content)
@@ -63,7 +64,7 @@ func (d *decoded) sharesHost(other *decoded) bool {
 }
 
 // Serving assembles a State from the records, ignoring any rollback of the given route. If content is not nil, the
-// route gets that content, and does not wait for the records that it refers to.
+// route serves that content at once, even if some records that it refers to are missing.
 func (r Records) Serving(route record.Key, content *record.Content) *State {
 	c := r.changes[route]
 	c.Key, c.Rollback = route, nil

@@ -10,13 +10,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A listener whose AccessPolicies cannot be enforced denies all requests. The statuses of its owner and its routes
-// report this too, because authors check them first.
+// A listener whose AccessPolicies cannot be enforced denies all requests. The statuses of its Gateway or ListenerSet
+// and of its routes report this too, because users look there first.
 
 // failsClosed reports whether a listener denies all requests because its policies cannot be enforced.
 func (l *listener) failsClosed() bool { return l.guard != nil && len(l.guard.problems) > 0 }
 
-// withBarred adds a condition for the first listener that fails closed to the conditions of its Gateway or ListenerSet.
+// withBarred returns the conditions of a Gateway or ListenerSet, plus a false ResolvedRefs condition that names the
+// first listener that fails closed. It adds nothing if no listener fails closed, or if that condition is already
+// present.
 func withBarred(conditions []metav1.Condition, listeners []*listener, generation int64) []metav1.Condition {
 	kind := string(gatewayv1.GatewayConditionResolvedRefs)
 	at := slices.IndexFunc(listeners, (*listener).failsClosed)
@@ -28,9 +30,9 @@ func withBarred(conditions []metav1.Condition, listeners []*listener, generation
 		Limit(fmt.Sprintf("listener %q fails closed: %s", listeners[at].Name, why.Message)), generation))
 }
 
-// closing returns why the listeners of a route deny its requests, or nil if they do not. The message omits why a
-// listener fails closed, because that reason can change without the attachment being recomputed. The listener's own
-// status has the reason.
+// closing returns why the listeners of a route deny its requests, or nil if they do not. For a listener that fails
+// closed, the message only points to the listener's status. The listener's reason can change without the route's status
+// being recomputed, so a copy of it could become stale.
 func (g *gateway) closing(route record.Key, bindings []binding) *record.Problem {
 	if p := g.globals.denialProblem(bindings); p != nil {
 		return p

@@ -14,13 +14,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Envoy tries the regular expressions of a request's host one after another, on a worker thread that all tenants share.
-// So each namespace has a budget for each host. Routes that exceed the budget, newest first, are not served, and only
-// reserve the matches that restrict access.
+// Envoy tries the regular expressions of a virtual host one after another, on a worker thread that all tenants share.
+// So each namespace has a regex budget for each host, which goes to its oldest routes first. A route that does not fit
+// is not served. Only its matches that restrict access remain, and they respond with 500.
 
-// maxScans is the regex budget of one namespace on one host, in scans (see scan.FullScan). It also limits the
-// expression of a rewrite, because a request runs at most one rewrite.
-const maxScans = 256
+// maxRegexScansPerHost is the regex budget of one namespace on one host, in multiples of scan.FullScan. The same limit
+// applies separately to the expression of each rewrite. Rewrites are not summed, because a request runs at most one.
+const maxRegexScansPerHost = 256
 
 // prefixCost is the cost of a regular expression for the requests whose path begins with prefix. The prefix is in lower
 // case.
@@ -33,29 +33,30 @@ type prefixCost struct {
 type cost struct {
 	prefixCosts  []prefixCost
 	rewriteSteps int // steps of the most expensive rewrite
-	// costliest is the route's most expensive expression, and costliestSteps is its cost.
-	costliest      string
+	// costliestExpr is the route's most expensive expression, and costliestSteps is its cost.
+	costliestExpr  string
 	costliestSteps int
 }
 
 // trackCostliest remembers expr if it is the most expensive expression so far. It returns steps.
 func (c *cost) trackCostliest(expr string, steps int) int {
 	if steps > c.costliestSteps {
-		c.costliest, c.costliestSteps = expr, steps
+		c.costliestExpr, c.costliestSteps = expr, steps
 	}
 	return steps
 }
 
 // regexCost returns the cost of the route's regular expressions. Measuring can take 30 ms, so each version of a route
-// is measured only once, and only when a host uses it.
+// is measured only once, and only when a virtual host includes the route.
 func (s *served) regexCost() *cost {
 	d := s.live.decoded
 	d.metered.Do(func() { d.routeCost = regexCostOf(s.route) })
 	return d.routeCost
 }
 
-// regexCostOf measures the regular expressions of a route, and returns nil if there are none. It reads the Envoy
-// routes, so it also works for records that earlier releases wrote.
+// regexCostOf measures the regular expressions of a route, and returns nil if there are none. It takes the expressions
+// from the marshalled Envoy routes rather than from a dedicated field, so it also works for records that earlier
+// releases wrote.
 func regexCostOf(r *record.Route) *cost {
 	var out cost
 	var meter scan.Meter
@@ -105,21 +106,21 @@ func (c *cost) add(meter *scan.Meter, b []byte) {
 	}
 }
 
-// prefixTree sums costs by path prefix. The cost of a path is the sum of the costs of all its prefixes.
-type prefixTree struct {
+// prefixCostTree sums costs by path prefix. The cost of a path is the sum of the costs of all its prefixes.
+type prefixCostTree struct {
 	ownSteps, maxSteps int // maxSteps is ownSteps plus the largest maxSteps of any child
-	children           map[byte]*prefixTree
+	children           map[byte]*prefixCostTree
 }
 
-func (t *prefixTree) add(prefix string, steps int) {
+func (t *prefixCostTree) add(prefix string, steps int) {
 	if prefix == "" {
 		t.ownSteps += steps
 	} else {
 		if t.children == nil {
-			t.children = map[byte]*prefixTree{}
+			t.children = map[byte]*prefixCostTree{}
 		}
 		if t.children[prefix[0]] == nil {
-			t.children[prefix[0]] = new(prefixTree)
+			t.children[prefix[0]] = new(prefixCostTree)
 		}
 		t.children[prefix[0]].add(prefix[1:], steps)
 	}
@@ -130,11 +131,11 @@ func (t *prefixTree) add(prefix string, steps int) {
 }
 
 // tryAdd adds the cost of a route unless that exceeds the budget, and reports whether it added the cost.
-func (t *prefixTree) tryAdd(c *cost) bool {
+func (t *prefixCostTree) tryAdd(c *cost) bool {
 	for _, each := range c.prefixCosts {
 		t.add(each.prefix, each.steps)
 	}
-	if max(t.maxSteps, c.rewriteSteps) <= maxScans*scan.FullScan {
+	if max(t.maxSteps, c.rewriteSteps) <= maxRegexScansPerHost*scan.FullScanCost {
 		return true
 	}
 	for _, each := range c.prefixCosts {
@@ -158,21 +159,22 @@ func (h *host) routesOverBudget() map[*served]bool {
 			}
 		}
 	}
-	if total <= maxScans*scan.FullScan {
+	if total <= maxRegexScansPerHost*scan.FullScanCost {
 		return nil
 	}
-	budgets := map[string]*prefixTree{}
+	budgets := map[string]*prefixCostTree{}
 	for _, s := range slices.SortedFunc(maps.Keys(routes), compareRoute) {
 		if budgets[s.key.Namespace] == nil {
-			budgets[s.key.Namespace] = new(prefixTree)
+			budgets[s.key.Namespace] = new(prefixCostTree)
 		}
 		routes[s] = !budgets[s.key.Namespace].tryAdd(s.regexCost())
 	}
 	return routes
 }
 
-// settleBudgets marks the matches that exceed a budget, and returns the routes that start or stop exceeding the regex
-// budget. For each match that leaves or rejoins the host, it adds the hash of the match's conditions to claims.
+// settleBudgets marks the host's matches that exceed the regex budget or the budget for policy copies. It returns the
+// routes that start or stop exceeding the regex budget. For each match whose mark changes, it adds a key to the claims
+// map: the hash of what the match requires of a request.
 func (h *host) settleBudgets(g *gateway, claims map[uint64]*item) (changed []record.Key) {
 	costly := h.routesOverBudget()
 	for _, it := range h.items {
@@ -202,8 +204,9 @@ func withinBudgets(items []*item) []*item {
 			out = append(out, it)
 		} else if !it.left {
 			closed := *it
-			closed.bytes = restrict.Close(it.compiledMatch()).Bytes
-			if exact, ok := answer500(it.bytes); ok && !it.costly { // A cheap match need not be widened.
+			closed.bytes = restrict.FailClosed(it.compiledMatch()).Bytes
+			// Within the regex budget, the match can keep its exact conditions instead of broader, cheaper ones.
+			if exact, ok := answer500(it.bytes); ok && !it.costly {
 				closed.bytes = exact
 			}
 			out = append(out, &closed)
@@ -229,13 +232,13 @@ func (g *gateway) whyOverBudget(k record.Key, bindings []binding) string {
 			return fmt.Sprintf("the route is not served at %s, because the regular expressions of namespace %s could "+
 				"cost a request more than %d scans, of which %.80q takes %d: begin paths with longer literal "+
 				"prefixes, use fewer expressions, and avoid counted repetitions after .*", b.place(), k.Namespace,
-				maxScans, c.costliest, (c.costliestSteps+scan.FullScan-1)/scan.FullScan)
+				maxRegexScansPerHost, c.costliestExpr, (c.costliestSteps+scan.FullScanCost-1)/scan.FullScanCost)
 		}
 	}
 	return ""
 }
 
-// whyDeniedByBudget returns why a route is not served because of its cost, or "" if no budget prevents serving it.
+// whyDeniedByBudget is like whyOverBudget, but returns "" if the Gateway's format level does not enforce budgets yet.
 func (g *gateway) whyDeniedByBudget(k record.Key, bindings []binding) string {
 	if !g.applies(format.RequestBudgets) {
 		return ""
@@ -243,9 +246,10 @@ func (g *gateway) whyDeniedByBudget(k record.Key, bindings []binding) string {
 	return g.whyOverBudget(k, bindings)
 }
 
-// ExceedsBudgets reports whether a route exceeds a namespace budget that applies from format.RequestBudgets on.
+// ExceedsBudgets reports whether a route exceeds a budget of its namespace, even if the format level is below
+// format.RequestBudgets and the budget is not enforced yet.
 //
-// It exists only for the preview of one upgrade. Do not use it in new code.
+// It exists only to preview the upgrade to that level. Do not use it in new code.
 func (s *State) ExceedsBudgets(route record.Key) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -8,19 +8,19 @@ import (
 )
 
 // Envoy loads a copy of an AccessPolicy for each combination of match, hostname and listener of its route. It reloads
-// the copies whenever any route of the listener changes, and the route quota does not limit their number. So each route
-// gets freeCopies copies for free, and further copies count towards a budget of maxCopies for its namespace. The
-// Gateway's own namespace is exempt.
-const freeCopies, maxCopies = 64, 512
+// the copies whenever any route of the listener changes, and the route quota does not limit their number. So the first
+// freePolicyCopiesPerRoute copies of each route are not counted, and the rest count towards a budget of
+// maxPolicyCopiesPerNamespace for the route's namespace. The Gateway's own namespace is exempt.
+const freePolicyCopiesPerRoute, maxPolicyCopiesPerNamespace = 64, 512
 
-// copyBudgets tracks the routes of a Gateway that have more than freeCopies copies of AccessPolicies.
+// copyBudgets tracks the routes of a Gateway that have more than freePolicyCopiesPerRoute copies of AccessPolicies.
 type copyBudgets struct {
-	charged    map[string]map[record.Key]routeCopies // by namespace
-	overBudget map[record.Key]bool
-	dirty      map[string]struct{}
+	charged         map[string]map[record.Key]routePolicyCopies // by namespace
+	overBudget      map[record.Key]bool
+	dirtyNamespaces map[string]struct{}
 }
 
-type routeCopies struct {
+type routePolicyCopies struct {
 	route  *served
 	copies int
 }
@@ -38,38 +38,38 @@ func countPolicyCopies(r *record.Route) (n int) {
 	return n
 }
 
-// chargeCopies updates the number of copies that are charged for a route, given its current bindings. s is nil if the
-// route is not served.
+// chargeCopies updates the number of AccessPolicy copies that a route charges to its namespace's budget, given the
+// route's current bindings. s is nil if the route is not served.
 func (g *gateway) chargeCopies(k record.Key, s *served, bindings []binding) {
 	b, copies := &g.copies, 0
 	if s != nil && k.Namespace != g.key.Namespace {
 		hosts := filter(bindings, func(b binding) bool { return len(b.configs) > 0 && !b.claims })
-		copies = countPolicyCopies(s.route)*len(hosts) - freeCopies
+		copies = countPolicyCopies(s.route)*len(hosts) - freePolicyCopiesPerRoute
 	}
 	if _, was := b.charged[k.Namespace][k]; !was && copies <= 0 {
 		return
 	}
 	if b.charged == nil {
-		b.charged, b.overBudget = map[string]map[record.Key]routeCopies{}, map[record.Key]bool{}
-		b.dirty = map[string]struct{}{}
+		b.charged, b.overBudget = map[string]map[record.Key]routePolicyCopies{}, map[record.Key]bool{}
+		b.dirtyNamespaces = map[string]struct{}{}
 	}
 	if b.charged[k.Namespace] == nil {
-		b.charged[k.Namespace] = map[record.Key]routeCopies{}
+		b.charged[k.Namespace] = map[record.Key]routePolicyCopies{}
 	}
-	b.charged[k.Namespace][k], b.dirty[k.Namespace] = routeCopies{s, copies}, struct{}{}
+	b.charged[k.Namespace][k], b.dirtyNamespaces[k.Namespace] = routePolicyCopies{s, copies}, struct{}{}
 	if copies <= 0 {
 		delete(b.charged[k.Namespace], k)
 		delete(b.overBudget, k)
 	}
 }
 
-// settleCopies allocates each namespace's budget to its oldest routes first. It marks the routes that start or stop
-// exceeding the budget as changed.
+// settleCopies allocates each changed namespace's budget for AccessPolicy copies, oldest routes first. If a route
+// starts or stops exceeding the budget, it marks the route's hosts and status as changed.
 func (g *gateway) settleCopies() {
 	b := &g.copies
-	for namespace := range b.dirty {
-		left := maxCopies
-		byAge := func(x, y routeCopies) int { return compareRoute(x.route, y.route) }
+	for namespace := range b.dirtyNamespaces {
+		left := maxPolicyCopiesPerNamespace
+		byAge := func(x, y routePolicyCopies) int { return compareRoute(x.route, y.route) }
 		for _, c := range slices.SortedFunc(maps.Values(b.charged[namespace]), byAge) {
 			excess := c.copies > left
 			if !excess {
@@ -77,18 +77,18 @@ func (g *gateway) settleCopies() {
 			}
 			if excess != b.overBudget[c.route.key] {
 				b.overBudget[c.route.key] = excess
-				g.markHostsOf(c.route.key)
+				g.markRouteDirty(c.route.key)
 			}
 		}
 		if len(b.charged[namespace]) == 0 {
 			delete(b.charged, namespace)
 		}
 	}
-	clear(b.dirty)
+	clear(b.dirtyNamespaces)
 }
 
-// markHostsOf marks the virtual hosts and the status of a route as changed.
-func (g *gateway) markHostsOf(k record.Key) {
+// markRouteDirty marks the virtual hosts and the status of a route as changed.
+func (g *gateway) markRouteDirty(k record.Key) {
 	g.overruling = append(g.overruling, k)
 	for _, c := range g.configs {
 		if m := c.members[k]; m != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A status carries the problems behind its conditions, so that callers get their codes and causes. Each problem belongs
-// to the condition whose type is in its Condition field.
+// Besides its conditions, a status carries the record.Problems from which the conditions were built, so that callers
+// can read their codes and causes. A problem's Condition field names the type of its condition.
 
 // conditionRouteProgrammed is the condition in which the status writer reports ParentStatus.Closed.
 const conditionRouteProgrammed = "fleetgate.io/Programmed"
@@ -59,7 +59,8 @@ func setProblems(g *gateway, set *listenerSet, reason string) []record.Problem {
 	return out
 }
 
-// causeOf returns a ListenerSet, or the Gateway if set is nil, as the cause of a problem. listener may be "".
+// causeOf returns a record.Cause that names a ListenerSet, or the Gateway if set is nil. If listener is not empty, the
+// cause also names that listener.
 func (g *gateway) causeOf(set *listenerSet, listener string) record.Cause {
 	k, kind := g.keyOf(set), "ListenerSet"
 	if set == nil {
@@ -83,8 +84,8 @@ func routeDeniedProblem(reason, message string) record.Problem {
 	return record.Problem{Condition: conditionRouteProgrammed, Reason: reason, Message: message, Rule: -1}
 }
 
-// limitedSettingNotice returns the notice that another setting limits the effect of a field. The field belongs to the
-// policy if policy is not nil, and otherwise to the rule.
+// limitedSettingNotice returns a notice that a field lacks its full effect because of another setting. policy is the
+// policy that sets the field, or nil if the rule itself sets it.
 func limitedSettingNotice(rule int, field string, policy *record.Object, message string) record.Problem {
 	p := record.Limited(rule, message)
 	p.Field = field

@@ -13,21 +13,22 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// add marshals filter chains into a block.
+// add marshals filter chains and appends them to the block. It accepts the error of the call that built the chains. If
+// that error is not nil, it marshals nothing and returns the error.
 func (b *block) add(chains []*listenerv3.FilterChain, err error) error {
 	for _, chain := range chains {
 		if err == nil {
 			b.bytes, err = envoy.AppendChain(b.bytes, chain)
 		}
 	}
-	b.chains += len(chains)
+	b.numChains += len(chains)
 	return err
 }
 
-// blockOf returns the filter chains that a ListenerSet's listener adds to its port, and the connection managers that
-// the chains refer to. The block is empty for L4 listeners, whose chains are separate blocks, and for plaintext
-// listeners, which share their port's chain.
-func (g *gateway) blockOf(l *listener) (b block, managers []resource.Resource, err error) {
+// listenerSetChains returns the marshalled filter chains that a ListenerSet's listener adds to its port, and the HTTP
+// connection managers that the chains refer to. The result is empty for L4 listeners, whose chains are built elsewhere,
+// and for plaintext HTTP listeners, which share their port's chain.
+func (g *gateway) listenerSetChains(l *listener) (b block, managers []resource.Resource, err error) {
 	b = block{index: l.set.live.Index, parts: map[string]string{l.set.part: l.set.live.form}}
 	switch l.Protocol {
 	case protocolEastWest:
@@ -53,10 +54,10 @@ func (g *gateway) eastWestChains() ([]*listenerv3.FilterChain, error) {
 
 // managerKey identifies the settings of a connection manager within a Gateway.
 type managerKey struct {
-	protocol        string
-	port            int32
-	trusted         bool
-	ignoresUpgrades bool // offers to upgrade to one of envoy.Upgrades are ignored
+	protocol         string
+	port             int32
+	fromTrustedProxy bool
+	ignoresUpgrades  bool // the manager ignores a client's offer to upgrade to one of envoy.Upgrades
 }
 
 // managerSettings are the marshalled settings that the connection managers of a port share.
@@ -84,10 +85,10 @@ func (g *gateway) managerSettingsFor(l *listener, edge envoy.Edge, trusted bool)
 	return out
 }
 
-// managerResource returns the connection manager of a ListenerSet's listener as an xDS resource. The name includes a
-// hash of the settings, so a change of settings drains the filter chain, just as it does for an inline manager. If
-// Envoy replaced a manager in place, old connections would keep the old settings forever, and new connections might get
-// the manager before its routes.
+// managerResource returns the HTTP connection manager of a ListenerSet's listener as an xDS resource. The resource name
+// includes a hash of the settings. New settings therefore change the filter chain that refers to the name, and Envoy
+// drains that chain, as it does for an inline manager. If the name stayed the same, old connections would keep the old
+// settings forever, and new connections might get the new manager before its routes.
 func (g *gateway) managerResource(l *listener, edge envoy.Edge, trusted bool) (resource.Resource, error) {
 	settings, routes := g.managerSettingsFor(l, edge, trusted), configName(g.fleet, l)
 	if settings.err != nil {
@@ -173,8 +174,9 @@ func (g *gateway) inlineChains(l *listener, scoped bool, over transport) ([]*lis
 	})
 }
 
-// trialChains returns dummy filter chains that inline the connection manager settings of a port's ListenerSets. If the
-// settings are invalid, Envoy then rejects the whole listener. See envoy.TrialChain.
+// trialChains returns dummy filter chains whose inline connection managers have the same settings as those of a port's
+// ListenerSets. The real managers are separate resources. With the dummy chains, invalid settings make Envoy reject the
+// whole listener update. See envoy.TrialChain.
 func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
 	l := &listener{Listener: &record.Listener{Protocol: protocolHTTPS, Port: p.number}, port: p}
 	return g.buildChains(l, func(_ certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
@@ -186,8 +188,8 @@ func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
 	})
 }
 
-// addInlineChains adds the filter chains of an HTTP or HTTPS listener to b. t is the form of the port's Envoy listener
-// that the chains are for.
+// addInlineChains adds the filter chains of an HTTP or HTTPS listener to a block. The resource type says which variant
+// of the port's Envoy listener the chains are for, such as the one with scoped routes.
 func (g *gateway) addInlineChains(b *block, l *listener, t resource.Type, over transport) error {
 	scoped := l.scopable() && (t == resource.ScopedListener || g.forms == onlyScoped)
 	if !scoped {
@@ -203,7 +205,8 @@ func (g *gateway) addInlineChains(b *block, l *listener, t resource.Type, over t
 	return b.add(chains, err)
 }
 
-// check returns the reason why Envoy would reject a listener, or nil.
+// check builds the Envoy configuration of a listener, and returns the reason why Envoy would reject it, or nil. For a
+// ListenerSet's listener, it keeps the built chains and connection managers in the listener.
 func (g *gateway) check(l *listener) error {
 	if _, _, err := g.listenerHeadAndTail(l.port, l.protocolFamily()); err != nil {
 		return err
@@ -217,7 +220,7 @@ func (g *gateway) check(l *listener) error {
 	case l.Protocol == protocolHTTP:
 		return g.managerSettingsFor(l, g.edge(), true).err
 	case l.set != nil:
-		b, managers, err := g.blockOf(l)
+		b, managers, err := g.listenerSetChains(l)
 		if err == nil {
 			l.block, l.managers = b, managers
 		}

@@ -18,8 +18,8 @@ type ownerChecks struct {
 	checks       []headerplan.Check
 }
 
-// addOwnerChecks fills o with the auth checks of one owner, and returns their filter configurations. The first filter
-// begins by removing the identity headers that a client could forge.
+// addOwnerChecks records the auth checks that a listener gets from its Gateway or its ListenerSet, and returns their
+// filter configurations. The first filter begins by removing the identity headers that a client could forge.
 func (g *listenerFilters) addOwnerChecks(o *ownerChecks, policies []*record.Attached,
 	own *record.Filters) (stages [][]byte) {
 	var claimed []string
@@ -30,10 +30,10 @@ func (g *listenerFilters) addOwnerChecks(o *ownerChecks, policies []*record.Atta
 		if a.Guard.Problem != nil {
 			g.close(*a.Guard.Problem)
 		}
-		removed, checks := splitStages(a.Guard)
+		removed, checks := splitOffHeaderRemoval(a.Guard)
 		stages, g.refs = append(stages, checks...), append(g.refs, a.Guard.Refs...)
-		o.checks = append(o.checks, headerCheckOf(a))
-		claimed = slices.Concat(claimed, removed, headerCheckOf(a).IdentityHeaders())
+		o.checks = append(o.checks, headerUsageOf(a))
+		claimed = slices.Concat(claimed, removed, headerUsageOf(a).IdentityHeaders())
 	}
 	for i := 0; own != nil && i < len(own.Run); i++ {
 		check := filterkind.CheckInSlot(decodeSlot(own.Run[i].Config))
@@ -48,7 +48,8 @@ func (g *listenerFilters) addOwnerChecks(o *ownerChecks, policies []*record.Atta
 	return g.prependHeaderRemoval(stages, o.stripHeaders)
 }
 
-// prependHeaderRemoval changes stages so that the first stage begins by removing the named headers.
+// prependHeaderRemoval returns the filter configurations with the first one changed to begin by removing the named
+// headers.
 func (g *listenerFilters) prependHeaderRemoval(stages [][]byte, names []string) [][]byte {
 	var first *anypb.Any
 	if len(stages) > 0 {
@@ -65,7 +66,7 @@ func (g *listenerFilters) prependHeaderRemoval(stages [][]byte, names []string) 
 	return slices.Insert(stages, 0, stage)
 }
 
-func headerCheckOf(a *record.Attached) headerplan.Check {
+func headerUsageOf(a *record.Attached) headerplan.Check {
 	out := headerplan.PolicyCheck(a.Policy.Name, a.Guard.Headers)
 	out.Policy, out.ReportOnly = a.Policy, a.Guard.Reports
 	out.Skippable = len(a.Guard.Anonymous) > 0 || hasField(*a, "satisfy")
@@ -82,9 +83,10 @@ func decodeSlot(stage []byte) *anypb.Any {
 	return out
 }
 
-// splitStages splits the stages of a listener's policy. It returns the headers that an initial removal stage removes,
-// if there is one, and the remaining stages.
-func splitStages(g *record.Guard) (removed []string, checks [][]byte) {
+// splitOffHeaderRemoval splits the filter configurations of a listener's AccessPolicy. The first one may only remove
+// headers. If so, splitOffHeaderRemoval returns the names of those headers and the remaining configurations. Otherwise
+// it returns no names and all configurations.
+func splitOffHeaderRemoval(g *record.Guard) (removed []string, checks [][]byte) {
 	n := g.Steps
 	if g.Quota {
 		n++

@@ -11,24 +11,26 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// An object that restricts access reserves its requests even if it is invalid, so that they never reach a less
-// restrictive listener or route. A listener reserves its hostname, and a route reserves its matches. The code calls a
-// reservation a claim. A reservation never covers more than the object would serve if it were valid.
+// An object that restricts access keeps matching its requests even if it is invalid, so that they never reach a less
+// restrictive listener or route. A listener reserves its hostname, and a route reserves its matches. Some identifiers
+// call such a reservation a claim. A reservation never covers more than the object would serve if it were valid.
 
-// applies reports whether the Gateway follows the rules that a format level introduced.
+// applies reports whether the Gateway's record has at least the given format level, so that the behavior which that
+// level introduced is in force.
 func (g *gateway) applies(level int) bool { return g.record.Level >= level }
 
-// claims reports whether a listener reserves its hostname while it is invalid. From format.Claims on, every listener
-// does, because the access restriction may also be in its routes.
+// claims reports whether a listener reserves its hostname while it is invalid. At format.Claims and above, every
+// listener does, because its routes may restrict access even if the listener itself does not. Below that level, only a
+// listener that restricts access does.
 func (g *gateway) claims(l *listener) bool {
-	if g.applies(format.Claims) || l.port.clients != nil || g.liveOf(l.set).restrictsListener(l.Listener) {
+	if g.applies(format.Claims) || l.port.clients != nil || g.servedContentOf(l.set).restrictsListener(l.Listener) {
 		return true
 	}
 	return l.set != nil && g.live.restrictsListener(&record.Listener{})
 }
 
-// liveOf returns the content of a ListenerSet, or of the Gateway if set is nil.
-func (g *gateway) liveOf(set *listenerSet) live {
+// servedContentOf returns the served content of a ListenerSet, or of the Gateway if set is nil.
+func (g *gateway) servedContentOf(set *listenerSet) live {
 	if set == nil {
 		return g.live
 	}
@@ -62,16 +64,18 @@ func (d *decoded) clientValidation(port int32) *record.ClientValidation {
 
 // restrictsListener reports whether the content of a Gateway or ListenerSet restricts access to one of its listeners.
 func (d *decoded) restrictsListener(l *record.Listener) bool {
-	access, policies := protectionOf(d)
+	access, policies := accessHashAndPolicies(d)
 	return l.Filters != nil || access == record.ReasonNotEnforced || d.clientValidation(l.Port) != nil ||
 		slices.ContainsFunc(record.GuardsOf(policies, l.Name), (*record.Attached).Restricts) ||
 		slices.ContainsFunc(l.Problems, func(p record.Problem) bool {
-			return p.Reason == "InvalidListenerFilter" || p.Reason == "InvalidPolicy" // these problems replace Filters
+			// A listener with one of these problems has lost its Filters, but is still meant to restrict access.
+			return p.Reason == "InvalidListenerFilter" || p.Reason == "InvalidPolicy"
 		})
 }
 
-// lacksClaims reports whether an earlier content d, which may be nil, can allow requests that the newest content
-// restricts. For listeners, hasStaleRestrictions makes the detailed check.
+// lacksClaims reports whether the receiver, an earlier content that may be nil, might allow requests that the newest
+// content restricts. For a Gateway or a ListenerSet it returns true whenever the newest content can be decoded, and
+// hasStaleRestrictions then checks each listener.
 func (d *decoded) lacksClaims(newest *decoded) bool {
 	switch r := newest.value.(type) {
 	case *record.Route:
@@ -86,14 +90,14 @@ func samePortAndHost(a, b *record.Listener) bool {
 	return a.Port == b.Port && a.Hostname == b.Hostname && (a.Protocol == protocolUDP) == (b.Protocol == protocolUDP)
 }
 
-// hasStaleRestrictions reports whether the listener's owner has a newer version that is not served and that restricts
-// the listener's requests differently.
+// hasStaleRestrictions reports whether the listener's Gateway or ListenerSet has a newer version that proxies have
+// rejected, and that restricts the listener's requests differently.
 func (g *gateway) hasStaleRestrictions(l *listener) bool {
 	if want := g.live.stricter.clientValidation(l.Port); want != nil && l.Protocol == protocolHTTPS && g.live.rejected &&
 		!reflect.DeepEqual(want, g.live.clientValidation(l.Port)) {
 		return true
 	}
-	owner := g.liveOf(l.set)
+	owner := g.servedContentOf(l.set)
 	return owner.rejected && slices.ContainsFunc(owner.stricter.listeners(), func(m record.Listener) bool {
 		guards := record.GuardsOf(policiesOf(owner.stricter), m.Name)
 		return samePortAndHost(&m, l.Listener) && owner.stricter.restrictsListener(&m) &&
@@ -122,8 +126,8 @@ func (l live) withClaims(served []record.Listener) []record.Listener {
 	return out
 }
 
-// unservedChain is the name of the filter chain that flushUnservedChain builds.
-const unservedChain = "#unserved"
+// unservedChainName is the name of the filter chain that flushUnservedChain builds.
+const unservedChainName = "#unserved"
 
 // flushUnservedChain updates the filter chain that closes connections for the hostnames of unserved listeners. The
 // chain is needed only where a less specific TLS listener would otherwise forward the connections. A less specific
@@ -131,29 +135,29 @@ const unservedChain = "#unserved"
 func (p *port) flushUnservedChain() {
 	var names []string
 	if p.servedByProtocol[protocolTLS] > 0 {
-		for l := range p.unserved {
+		for l := range p.unservedListeners {
 			if p.holder(l.hostname) == l && p.fallsBackToTLS(l.hostname) {
 				names = append(names, l.hostname)
 			}
 		}
 	}
-	had := p.chains.has(unservedChain)
+	had := p.chains.has(unservedChainName)
 	if len(names) == 0 {
 		if had {
-			p.chains.remove(unservedChain)
+			p.chains.remove(unservedChainName)
 		}
 		return
 	}
 	slices.Sort(names)
 	var b block // A chain without filters closes its connections. The hostnames are valid, so add cannot fail.
-	_ = b.add([]*listenerv3.FilterChain{{Name: unservedChain,
+	_ = b.add([]*listenerv3.FilterChain{{Name: unservedChainName,
 		FilterChainMatch: &listenerv3.FilterChainMatch{ServerNames: names}}}, nil)
-	p.chains.put(unservedChain, b)
+	p.chains.put(unservedChainName, b)
 }
 
 func (c *portChains) has(name string) bool {
 	in := c.buckets[pieceOf(name, pieces)]
-	return in != nil && in.blocks[name].chains > 0
+	return in != nil && in.blocks[name].numChains > 0
 }
 
 // fallsBackToTLS reports whether the most specific served listener whose wildcard covers a hostname is a TLS listener.
@@ -166,11 +170,12 @@ func (p *port) fallsBackToTLS(hostname string) bool {
 	return false
 }
 
-// claimHostnames reserves a route's matches on fallback listeners, for each parent that does not accept the route.
-// bound lists the listeners that do accept it.
-func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*listener, space map[string]string) {
+// claimHostnames reserves a route's matches for each parentRef that selects no listener. It reserves them on the
+// listeners that the parentRef may have meant (see fallbackListeners). It skips the listeners in bound, which already
+// accept the route.
+func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*listener, namespaceLabels map[string]string) {
 	for i := 0; a.gateway.applies(format.Claims) && i < len(a.outcomes); i++ {
-		all := a.gateway.fallbackListeners(k, r, a.outcomes[i], space)
+		all := a.gateway.fallbackListeners(k, r, a.outcomes[i], namespaceLabels)
 		if len(all) > 0 {
 			a.outcomes[i].message += "; until then, the requests that it restricts are refused on the other listeners"
 		}
@@ -187,14 +192,14 @@ func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*list
 // a listener was renamed. They are the listeners that would accept the route if the parentRef had no sectionName and no
 // port. It returns nil for a route that does not restrict access. It also returns nil for a route without hostnames,
 // which gives too little information about its intended listener.
-func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome, space map[string]string) []*listener {
+func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome, namespaceLabels map[string]string) []*listener {
 	if len(o.taken) > 0 || len(r.Hostnames) == 0 || !restrict.Any(r) {
 		return nil
 	}
 	p := *o.parent
 	p.SectionName, p.Port = "", 0
 	set, _ := g.owner(k.Cluster, p)
-	all, _, _ := matchParent(k, r, p, set, g, space)
+	all, _, _ := matchParent(k, r, p, set, g, namespaceLabels)
 	return all
 }
 
@@ -204,11 +209,11 @@ func claimOnly(m *record.Match) ([]byte, bool) {
 	if !restrict.Restricts(m) {
 		return nil, false
 	}
-	return restrict.Close(m).Bytes, true
+	return restrict.FailClosed(m).Bytes, true
 }
 
-// through returns the route as an L4 binding serves it. If the binding is only a reservation, the route closes its
-// connections.
+// through returns the L4 route in the form in which a binding serves it. If the binding only reserves the hostname,
+// that form closes all connections.
 func (s *served) through(b binding) *served {
 	if !b.claims {
 		return s

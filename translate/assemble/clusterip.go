@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// endpointFields are the backend fields of a TrafficPolicy that choose among endpoints.
-var endpointFields = []string{record.FieldHealthCheck, record.FieldOutliers, record.FieldLoadBalancing}
+// endpointSelectionFields are the backend fields of a TrafficPolicy that choose among endpoints.
+var endpointSelectionFields = []string{record.FieldHealthCheck, record.FieldOutliers, record.FieldLoadBalancing}
 
 // usesClusterIP reports whether proxies connect to the cluster IP of a backend's Service.
 func (b routeBackend) usesClusterIP() bool {
@@ -21,8 +21,8 @@ func (b routeBackend) usesClusterIP() bool {
 	})
 }
 
-// clusterIPNotices returns a notice for each setting of a rule that cannot choose a pod, because the cluster IP is the
-// backend's only endpoint.
+// clusterIPNotices returns a notice for each setting of a rule that is meant to choose among pods but cannot, because
+// the Service's cluster IP is the backend's only endpoint.
 func (m routeOnGateway) clusterIPNotices(rule int, b routeBackend) (out []record.Problem) {
 	if !b.usesClusterIP() {
 		return nil
@@ -37,7 +37,7 @@ func (m routeOnGateway) clusterIPNotices(rule int, b routeBackend) (out []record
 				"remove the setting, or set sendTo to Endpoints", setting, describe(b.key))))
 	}
 	for _, c := range m.gateway.chosenSettings(b.key, b.Backend, false) {
-		if len(c.Cluster) > 0 && slices.Contains(endpointFields, c.Field) {
+		if len(c.Cluster) > 0 && slices.Contains(endpointSelectionFields, c.Field) {
 			add(c.Field, &c.policy)
 		}
 	}

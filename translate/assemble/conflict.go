@@ -11,12 +11,12 @@ import (
 
 // findConflicts marks the listeners of one owner, a Gateway or a ListenerSet, that conflict with other listeners. It
 // follows Gateway API v1.7. If listeners of the same owner conflict, none of them is accepted. If listeners of
-// different owners conflict, the Gateway wins over its ListenerSets, and an older ListenerSet wins over a newer
-// ListenerSet. So all listeners with higher precedence must already have been added to their ports.
+// different owners conflict, the Gateway wins over its ListenerSets, and an older ListenerSet wins over a newer one. So
+// the caller must first add all listeners with higher precedence to their ports.
 //
-// A listener that has lost to an earlier listener no longer conflicts with the other listeners of its own ListenerSet.
-// Listeners with unsupported protocols are ignored. A listener that reserves its hostname takes part in conflicts over
-// that hostname even if it is invalid.
+// A listener that has lost to another owner's listener causes no conflict for the other listeners of its own
+// ListenerSet. Listeners with unsupported protocols are ignored. A listener that reserves its hostname takes part in
+// conflicts over that hostname even if it is invalid.
 func findConflicts(own []*listener) {
 	for _, l := range own {
 		l.eligible = l.valid()
@@ -28,21 +28,21 @@ func findConflicts(own []*listener) {
 			filter(own, func(m *listener) bool { return !m.eligible && m.reservesHostOf(l) })...))
 	}
 	for _, l := range own {
-		l.checkPortProtocol()
+		l.markIfWrongProtocol()
 		l.contends = l.valid()
 	}
 }
 
-// conflictCandidates returns the earlier listeners that a listener may conflict with: the listener that has the same
-// hostname, and the port's first listener, which determines the port's protocol.
+// conflictCandidates returns the listeners of higher precedence that the receiver may conflict with: those on its port
+// that have the same hostname, and the port's first listener, which determines the port's protocol.
 func (l *listener) conflictCandidates() []*listener {
 	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.first), func(m *listener) bool {
 		return m != nil && (m.contends || m.reservesHostOf(l)) && comparePrecedence(m, l) < 0
 	})
 }
 
-// worstConflict returns the conflict between a and the other listeners, or nil if there is none. It prefers a protocol
-// conflict to a hostname conflict.
+// worstConflict returns the conflict between one listener and the others, or nil if there is none. If there are
+// several, it returns a protocol conflict rather than a hostname conflict.
 func worstConflict(a *listener, others []*listener) *record.Problem {
 	var worst *record.Problem
 	for _, b := range others {
@@ -65,10 +65,10 @@ func conflictBetween(a, b *listener) *record.Problem {
 	case a.Protocol != b.Protocol:
 		p.Reason = string(gatewayv1.ListenerReasonProtocolConflict)
 		p.Message = fmt.Sprintf("%s has protocol %s on the same port %d; give one of them another port",
-			b.nameFor(a), b.Protocol, a.Port)
+			b.nameInStatusOf(a), b.Protocol, a.Port)
 	case a.hostname == b.hostname:
 		p.Reason = string(gatewayv1.ListenerReasonHostnameConflict)
-		p.Message = fmt.Sprintf("%s has the same port %d and hostname %q; change one of them", b.nameFor(a), a.Port,
+		p.Message = fmt.Sprintf("%s has the same port %d and hostname %q; change one of them", b.nameInStatusOf(a), a.Port,
 			domain(a.hostname))
 	default:
 		return nil
@@ -76,9 +76,9 @@ func conflictBetween(a, b *listener) *record.Problem {
 	return p
 }
 
-// nameFor returns how the status of the other listener refers to l. It never reveals one tenant's namespace to another
-// tenant.
-func (l *listener) nameFor(other *listener) string {
+// nameInStatusOf returns a description of the receiver for use in the other listener's status. It never reveals one
+// tenant's namespace to another tenant.
+func (l *listener) nameInStatusOf(other *listener) string {
 	switch l.set {
 	case other.set:
 		return fmt.Sprintf("listener %q", l.Name)

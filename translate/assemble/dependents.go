@@ -29,10 +29,10 @@ func (s *State) Dependents(gateway record.Key) []record.Key {
 // NewestObjects returns the keys of all objects that have a status, most recently changed first. It may miss objects
 // that are created during the call.
 func (s *State) NewestObjects() []record.Key {
-	var all []changedObject
+	var all []keyWithChangeIndex
 	for e := range s.scanEntries() {
 		if hasStatus(e.key.Kind) {
-			all = append(all, changedObject{&e.key, e.cur.Index})
+			all = append(all, keyWithChangeIndex{&e.key, e.cur.Index})
 		}
 	}
 	return newestFirst(all)
@@ -40,12 +40,12 @@ func (s *State) NewestObjects() []record.Key {
 
 // NewestObjectsIn is like NewestObjects, but for one member cluster.
 func (s *State) NewestObjectsIn(cluster string) []record.Key {
-	var all []changedObject
+	var all []keyWithChangeIndex
 	for keys := range slices.Chunk(s.ObjectsIn(cluster), 1024) { // Lock per chunk, so that Apply is not blocked.
 		s.mu.RLock()
 		for _, k := range keys {
 			if e := s.entries[k]; e != nil {
-				all = append(all, changedObject{&e.key, e.cur.Index})
+				all = append(all, keyWithChangeIndex{&e.key, e.cur.Index})
 			}
 		}
 		s.mu.RUnlock()
@@ -53,14 +53,14 @@ func (s *State) NewestObjectsIn(cluster string) []record.Key {
 	return newestFirst(all)
 }
 
-// changedObject is an object's key with the index of its last change.
-type changedObject struct {
+// keyWithChangeIndex is an object's key with the index of its last change.
+type keyWithChangeIndex struct {
 	key   *record.Key
 	index uint64
 }
 
-func newestFirst(all []changedObject) []record.Key {
-	slices.SortFunc(all, func(a, b changedObject) int { return cmp.Compare(b.index, a.index) })
+func newestFirst(all []keyWithChangeIndex) []record.Key {
+	slices.SortFunc(all, func(a, b keyWithChangeIndex) int { return cmp.Compare(b.index, a.index) })
 	out := make([]record.Key, len(all))
 	for i, o := range all {
 		out[i] = *o.key

@@ -13,27 +13,29 @@ import (
 // port, and a 404 response if its host belongs to no listener (GatewayHTTPSListenerDetectMisdirectedRequests).
 //
 // On a port with few listeners, each listener's RouteConfiguration lists the hostnames of all other listeners. With
-// many listeners, the size would grow quadratically, and a new listener would change every RouteConfiguration. So each
-// RouteConfiguration then forwards requests for foreign hosts to the port's directory. The directory is an internal
-// listener, and only it has all the hostnames.
+// many listeners, the total size would grow quadratically, and a new listener would change every RouteConfiguration. So
+// each RouteConfiguration then forwards requests for hosts outside its own listener to the port's "directory". The
+// directory is an Envoy internal listener that has all hostnames of the port, and responds with 421 or 404.
 
-// listedUpTo is the largest number of TLS listeners on a port for which each listener lists all other hostnames itself.
-// The directory is created at half that number, so that proxies already run it when it gets its first request.
+// listedUpTo is the largest number of TLS listeners on a port for which each listener's RouteConfiguration lists the
+// hostnames of all the others. Above it, they forward to the port's directory instead. The directory is created at half
+// this number, so that proxies already run it when it gets its first request.
 const listedUpTo = 16
 
-// directory holds the hostnames of a port's TLS and HTTPS listeners, and the hostnames that other listeners reserve on
-// the port.
-type directory struct {
-	name    string
-	domains []string // sorted
-	used    bool     // RouteConfigurations forward requests to the directory
-	served  bool     // the directory's resources exist
-	dirty   bool
-	routes  [][]byte // the routes that forward to the directory
+// hostnameDirectory is the state of a port's internal Envoy listener that answers misdirected requests with 421 or 404.
+// It holds the hostnames of the port's TLS and HTTPS listeners, and the hostnames that other listeners reserve on the
+// port.
+type hostnameDirectory struct {
+	name                   string
+	domains                []string // sorted
+	used                   bool     // RouteConfigurations forward requests to the directory
+	served                 bool     // the directory's resources exist
+	dirty                  bool
+	cachedForwardingRoutes [][]byte // the routes that forward to the directory
 }
 
 // setHostname adds a hostname to the directory if a listener holds it, and removes it otherwise.
-func (d *directory) setHostname(hostname string, held bool) {
+func (d *hostnameDirectory) setHostname(hostname string, held bool) {
 	at, known := slices.BinarySearch(d.domains, domain(hostname))
 	switch {
 	case held == known:
@@ -48,19 +50,19 @@ func (d *directory) setHostname(hostname string, held bool) {
 
 // forwardingRoutes returns the routes for the hosts that the directory handles. The first route forwards to the
 // directory. An Envoy without internal listeners uses the second route, which responds with 421.
-func (d *directory) forwardingRoutes() [][]byte {
-	if d.routes == nil {
+func (d *hostnameDirectory) forwardingRoutes() [][]byte {
+	if d.cachedForwardingRoutes == nil {
 		route, err := envoy.DirectoryRoute(d.name, resource.DirectoryKey)
 		if err != nil {
 			panic(err) // This cannot happen: the name is built from the names of Kubernetes objects.
 		}
-		d.routes = [][]byte{route, statusRoutes[421]}
+		d.cachedForwardingRoutes = [][]byte{route, statusRoutes[421]}
 	}
-	return d.routes
+	return d.cachedForwardingRoutes
 }
 
-// flushDirectory updates the resources of a port's directory. If all is false, only the directory's hostnames may have
-// changed.
+// flushDirectory updates the xDS resources of a port's directory. If all is true, it rebuilds all of them. Otherwise
+// the caller guarantees that nothing but the directory's hostnames has changed.
 func (g *gateway) flushDirectory(p *port, all bool) {
 	d := &p.directory
 	serve := len(d.domains) > g.listedUpTo/2 && p.servedByProtocol[protocolHTTPS] > 0
@@ -83,12 +85,12 @@ func (g *gateway) flushDirectory(p *port, all bool) {
 	listener, _ := envoy.DirectoryListener(d.name)
 	g.offer(g.own(resource.Cluster, d.name, cluster))
 	for _, t := range g.forms.listeners() {
-		g.offer(g.markForm(g.own(t, d.name, listener)))
+		g.offer(g.tagVersionWithForm(g.own(t, d.name, listener)))
 	}
 }
 
 // routeConfiguration returns the marshalled RouteConfiguration of a directory.
-func (d *directory) routeConfiguration() []byte {
+func (d *hostnameDirectory) routeConfiguration() []byte {
 	hosts := [][]byte{envoy.VirtualHostBytes("listeners", d.domains, [][]byte{statusRoutes[421]})}
 	if _, all := slices.BinarySearch(d.domains, "*"); !all {
 		hosts = append(hosts, envoy.VirtualHostBytes("*", []string{"*"}, [][]byte{statusRoutes[404]}))
@@ -103,19 +105,21 @@ func (g *gateway) own(t resource.Type, name string, b []byte) resource.Resource 
 		Parts: g.parts}
 }
 
-// toDirectory is the pseudo status code of a host whose requests are forwarded to the directory.
-const toDirectory = 1
+// statusForwardToDirectory is the pseudo status code of a host whose requests are forwarded to the directory.
+const statusForwardToDirectory = 1
 
-// defaultStatus returns the status code that a listener's RouteConfiguration sends for a hostname without routes. 0
-// means that a less specific host handles the request. The listener's own hostname gets 404, because the request would
-// otherwise fall through to a less specific host. The hostnames of all plaintext listeners get 404 too, because these
-// listeners share their routes. Envoy's precedence of domains equals the Gateway API's precedence of listeners.
-func (l *listener) defaultStatus(hostname string) uint32 {
+// defaultStatusCode returns the HTTP status code that a listener's RouteConfiguration sends for a hostname without
+// routes. It returns 0 if the hostname needs no virtual host, so that a less specific one handles the request.
+//
+// The listener's own hostname gets 404, because its requests would otherwise fall through to a less specific virtual
+// host. The hostnames of all plaintext listeners get 404 too, because these listeners share one RouteConfiguration.
+// Envoy picks the most specific domain there, just as the Gateway API picks the most specific listener.
+func (l *listener) defaultStatusCode(hostname string) uint32 {
 	holder := l.port.holder(hostname)
 	switch {
 	case l.Protocol == protocolHTTPS && l.port.directory.used && !covers(l.hostname, hostname):
 		if hostname == "" {
-			return toDirectory
+			return statusForwardToDirectory
 		}
 	case holder != nil && holder != l && l.Protocol == protocolHTTPS:
 		return 421
@@ -125,11 +129,11 @@ func (l *listener) defaultStatus(hostname string) uint32 {
 	return 0
 }
 
-// updateHostStatus updates the default status code of a hostname in the RouteConfigurations of a listener.
-func (l *listener) updateHostStatus(hostname string) {
-	status := l.defaultStatus(hostname)
+// updateDefaultStatusCode updates the default status code of a hostname in the RouteConfigurations of a listener.
+func (l *listener) updateDefaultStatusCode(hostname string) {
+	status := l.defaultStatusCode(hostname)
 	for _, c := range configsFor(l.configs, domain(hostname)) {
-		c.setStatus(domain(hostname), status, &l.port.directory)
+		c.setDefaultStatusCode(domain(hostname), status, &l.port.directory)
 	}
 }
 
@@ -149,12 +153,12 @@ func (l *listener) listHosts() {
 	}
 	slices.Sort(all)
 	for _, h := range slices.Compact(all) {
-		l.updateHostStatus(h)
+		l.updateDefaultStatusCode(h)
 	}
 }
 
-// setStatus sets the status code that a host responds with while it has no route.
-func (c *config) setStatus(domain string, status uint32, d *directory) {
+// setDefaultStatusCode sets the status code that a host responds with while it has no route.
+func (c *config) setDefaultStatusCode(domain string, status uint32, d *hostnameDirectory) {
 	if h := c.hosts[domain]; h == nil && status == 0 || h != nil && h.status == status {
 		return
 	}
@@ -163,7 +167,7 @@ func (c *config) setStatus(domain string, status uint32, d *directory) {
 		c.directory, c.usesMoved = "", true
 	}
 	h.status, h.detour = status, nil
-	if status == toDirectory {
+	if status == statusForwardToDirectory {
 		h.detour, c.directory, c.usesMoved = d.forwardingRoutes(), d.name, true
 	}
 	c.guards(h)

@@ -19,7 +19,8 @@ type DNSHost struct {
 	Index  uint64 // Index is the log index of the last change to the route, the listener or its certificates.
 	Served bool   // Served means that the listener accepts connections.
 	Broken bool   // Broken means that the route responds only with errors.
-	// Reason and Message say why no further clients should be sent to the Gateway for this hostname. They may be empty.
+	// Reason and Message say why DNS should not start sending clients to the Gateway for this hostname. They are empty
+	// if there is no such reason.
 	Reason, Message string
 }
 
@@ -59,7 +60,8 @@ func (s *State) dnsHostsOn(r *routeState, g *gateway, o outcome, l *listener) (o
 		h := DNSHost{Name: p.host, Fleet: g.fleet, Parent: *o.parent, Index: index, Served: l.served(),
 			Broken: !l.forwards() || served.degraded || o.reason != gatewayv1.RouteReasonAccepted}
 		h.Reason, h.Message, _ = summary(g.record.Problems, record.ConditionDNS)
-		// A listener that has lost a conflict must not keep the winner out of DNS.
+		// Skip invalid listeners: one that has lost a conflict must not keep the winning listener's hostname out of
+		// DNS.
 		if h.Reason == "" && l.terminates() && l.valid() && !s.hasCertificateFor(g, l, p.host) {
 			h.Reason, h.Message = "NoCertificate", "listener "+l.id+" has no certificate for it: add one"
 		}
@@ -78,9 +80,9 @@ func (s *State) hasCertificateFor(g *gateway, l *listener, host string) bool {
 	})
 }
 
-// Recertified returns the version of the certificates of a Gateway or ListenerSet with DNS enabled. If the version
-// differs from known, it also returns the object's routes. A Delta does not list these routes, although their DNSHosts
-// may have changed.
+// Recertified returns a string that changes whenever a certificate of a Gateway or ListenerSet with DNS enabled
+// changes. If the string differs from known, the result of an earlier call, it also returns the object's routes. A new
+// certificate may change their DNSHosts, but a Delta does not list them.
 func (s *State) Recertified(owner record.Key, known string) (version string, routes []record.Key) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

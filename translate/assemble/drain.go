@@ -9,8 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// SetDrains replaces the drains of all member clusters, and returns the resulting changes. Drains affect only the
-// endpoints of ServiceImports. Like records, drains may arrive in any order.
+// SetDrains replaces the drains of all member clusters, and returns the resulting changes. A drain moves traffic away
+// from a cluster, and affects only the endpoints of ServiceImports. The result does not depend on whether drains or
+// records arrive first.
 func (s *State) SetDrains(all []record.Drain) Delta {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -21,7 +22,7 @@ func (s *State) SetDrains(all []record.Drain) Delta {
 	}
 	for cluster := range s.exports {
 		if s.drains[cluster] != old[cluster] {
-			maps.Copy(w.backends, s.importsFrom(cluster))
+			maps.Copy(w.backends, s.backendsImportingFrom(cluster))
 		}
 	}
 	d, crash := s.try(nil, w)
@@ -31,8 +32,8 @@ func (s *State) SetDrains(all []record.Drain) Delta {
 	return d
 }
 
-// importsFrom returns the backends, in all clusters, that import a Service from the given cluster.
-func (s *State) importsFrom(cluster string) set {
+// backendsImportingFrom returns the backends, in all clusters, that import a Service from the given cluster.
+func (s *State) backendsImportingFrom(cluster string) set {
 	out := set{}
 	for export := range s.exports[cluster].All() {
 		for k := range s.importsOf(export).All() {
@@ -47,7 +48,7 @@ func (s *State) Importers(cluster string) []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	fleets := map[string]bool{}
-	for k := range s.importsFrom(cluster) {
+	for k := range s.backendsImportingFrom(cluster) {
 		for f := range s.usersOf(k) {
 			fleets[f.name] = true
 		}
@@ -55,8 +56,8 @@ func (s *State) Importers(cluster string) []string {
 	return slices.Sorted(maps.Keys(fleets))
 }
 
-// SharesOf returns the highest percentage of a fleet's requests that a drained cluster should get. The result has an
-// entry for the Envoy cluster of each ServiceImport.
+// SharesOf returns the highest percentage of a fleet's requests that a drained member cluster should get. The result
+// has one entry for each ServiceImport that the fleet uses, keyed by the name of its Envoy cluster.
 func (s *State) SharesOf(cluster, fleet string) map[string]int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -86,7 +87,7 @@ func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	elsewhere := s.servedHostnames(other)
 	maps.DeleteFunc(here, func(host string, _ bool) bool { return elsewhere[host] })
 	for k := range s.exports[cluster].All() {
-		for _, exports := range s.readyPorts(k) {
+		for _, exports := range s.readyExportsByPort(k) {
 			if slices.Contains(exports, k) && !slices.ContainsFunc(exports, other) {
 				services = append(services, k.Namespace+"/"+k.Name)
 				break
@@ -97,7 +98,8 @@ func (s *State) OnlyIn(cluster string) (hosts, services []string) {
 	return slices.Sorted(maps.Keys(here)), services
 }
 
-// servedHostnames returns the hostnames on which the wanted routes are served. "*" stands for any hostname.
+// servedHostnames returns the hostnames of the served routes for which wanted returns true. "*" stands for any
+// hostname.
 func (s *State) servedHostnames(wanted func(route record.Key) bool) map[string]bool {
 	out := map[string]bool{}
 	for k, r := range s.routes {
@@ -115,8 +117,9 @@ func (s *State) servedHostnames(wanted func(route record.Key) bool) map[string]b
 	return out
 }
 
-// readyPorts returns, for each port of an exported Service, the exports of all clusters that have a ready pod for it.
-func (s *State) readyPorts(export record.Key) map[[2]string][]record.Key {
+// readyExportsByPort returns, for each port of an exported Service, the Service's exports in all clusters that have a
+// ready pod for that port. The map key is the port's name and protocol.
+func (s *State) readyExportsByPort(export record.Key) map[[2]string][]record.Key {
 	out := map[[2]string][]record.Key{}
 	for _, e := range s.clusterset(export).exports {
 		for _, p := range e.Ports {

@@ -11,26 +11,26 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A port speaks one protocol. The Gateway API gives the port to the first listener. So on a port that only ListenerSets
-// use, a wrong protocol in the oldest ListenerSet would push all other ListenerSets off the port. Such a port therefore
-// gets the protocol that the most namespaces use. A tie goes to the well-known protocol of the port number, or else to
-// the oldest listener's protocol.
+// A port speaks one protocol, and the Gateway API lets the port's first listener determine it. On a port that only
+// ListenerSets use, a wrong protocol in the oldest ListenerSet would then make the listeners of all other ListenerSets
+// conflict. Such a port therefore gets the protocol that the most namespaces use. A tie goes to the well-known protocol
+// of the port number, or else to the oldest listener's protocol.
 
 // wellKnownProtocols maps port numbers to the protocol family that clients expect there.
 var wellKnownProtocols = map[int32]string{80: protocolHTTP, 443: protocolTLS, 8443: protocolTLS}
 
 // protocolCounts counts the listeners of a port by protocol family.
 type protocolCounts struct {
-	gatewayListeners int // number of the Gateway's own listeners; if there are any, they decide
+	gatewayListeners int // number of the Gateway's own listeners; if there are any, they determine the port's protocol
 	listeners        map[namespaceProtocol]int
 	namespaces       map[string]int // number of namespaces, by protocol family
 }
 
 type namespaceProtocol struct{ namespace, family string }
 
-// count adds a listener to the counts if more is 1, and removes it if more is -1. It reads only the listener's record,
+// adjustForListener adds a listener to the counts if more is 1, and removes it if more is -1. It reads only the listener's record,
 // so it can run before the listener is validated.
-func (b *protocolCounts) count(l *listener, more int) {
+func (b *protocolCounts) adjustForListener(l *listener, more int) {
 	_, _, refused := summary(l.Problems, string(gatewayv1.ListenerConditionAccepted))
 	switch {
 	case refused || !slices.Contains(protocols, l.Protocol):
@@ -49,8 +49,8 @@ func (b *protocolCounts) count(l *listener, more int) {
 	}
 }
 
-// winner returns the protocol family that a port gets, or "" if the port's first listener decides.
-func (b *protocolCounts) winner(port int32) string {
+// winningProtocol returns the protocol family that a port gets, or "" if the port's first listener decides.
+func (b *protocolCounts) winningProtocol(port int32) string {
 	if b.gatewayListeners > 0 || len(b.namespaces) < 2 {
 		return ""
 	}
@@ -82,31 +82,31 @@ func (g *gateway) choosePortProtocols(owners []*listenerSet) map[string]string {
 			if ballots[name] == nil {
 				ballots[name] = &protocolCounts{}
 			}
-			ballots[name].count(l, 1)
-			elected[name] = ballots[name].winner(l.Port)
+			ballots[name].adjustForListener(l, 1)
+			elected[name] = ballots[name].winningProtocol(l.Port)
 		}
 	}
 	return elected
 }
 
-// updatePortProtocol recomputes the winning protocol family of a port. It reports whether the conflicts of the port's
-// listeners stay the same.
+// updatePortProtocol recomputes the winning protocol family of a port. It returns false if the new winner may change
+// which of the port's listeners are conflicted.
 func (g *gateway) updatePortProtocol(p *port) bool {
 	if !g.applies(format.SharedPorts) {
 		return true
 	}
-	before := p.elected
-	p.elected = p.protocolUsage.winner(p.number)
-	return p.elected == before ||
-		p.numWrongProtocol == 0 && (p.elected == "" || p.first != nil && p.first.protocolFamily() == p.elected)
+	before := p.electedProtocolFamily
+	p.electedProtocolFamily = p.protocolUsage.winningProtocol(p.number)
+	return p.electedProtocolFamily == before ||
+		p.numWrongProtocol == 0 && (p.electedProtocolFamily == "" || p.first != nil && p.first.protocolFamily() == p.electedProtocolFamily)
 }
 
-// checkPortProtocol marks a listener as conflicted if another protocol family has won its port.
-func (l *listener) checkPortProtocol() {
-	if !l.valid() || l.port.elected == "" || l.port.elected == l.protocolFamily() {
+// markIfWrongProtocol marks a listener as conflicted if another protocol family has won its port.
+func (l *listener) markIfWrongProtocol() {
+	if !l.valid() || l.port.electedProtocolFamily == "" || l.port.electedProtocolFamily == l.protocolFamily() {
 		return
 	}
-	name := l.port.elected
+	name := l.port.electedProtocolFamily
 	if name == protocolTLS {
 		name = "HTTPS and TLS"
 	}

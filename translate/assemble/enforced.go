@@ -13,7 +13,7 @@ import (
 
 // Enforcement describes the configuration that a Gateway's proxies must have accepted before a policy is enforced.
 type Enforcement struct {
-	Index uint64       // highest index of the targets' live contents, and of the records that they refer to
+	Index uint64       // highest log index of the targets' served contents, and of the records that they refer to
 	Parts []record.Key // the records that proxies must not have rejected; never empty
 
 	// whyIPHidden explains why the policy may see wrong client addresses if Fleetgate runs the fleet. See
@@ -24,10 +24,11 @@ type Enforcement struct {
 // policyGap describes why a policy is not enforced.
 type policyGap struct {
 	reason, message string
-	harmless        bool   // the policy has nothing to do on this target; other targets may still enforce it
-	code            string // as in record.Problem
-	cause           record.Cause
-	field           string
+	// the policy merely has no effect on this target; it still counts as enforced if another target enforces it
+	harmless bool
+	code     string // as in record.Problem
+	cause    record.Cause
+	field    string
 }
 
 const reasonPending = "Pending"
@@ -53,7 +54,7 @@ func (s *State) enforcementOn(g *gateway, policy record.Object, uses []policyUse
 		if u.target != nil && u.target.Problem != nil {
 			continue
 		}
-		l := s.liveOn(g, u.key)
+		l := s.contentServedBy(g, u.key)
 		entries := entriesForPolicy(l.decoded, policy)
 		if why := s.findPolicyGap(g, policy, u, l, entries); why != nil {
 			why.message = kindAndName(u.key) + ": " + why.message
@@ -94,28 +95,29 @@ func accessPolicyRefs(entries []record.Attached) (out []record.Key) {
 	return out
 }
 
-// backendsWithPolicy returns the backends that l refers to and that the policy is also compiled into.
+// backendsWithPolicy returns those backends of a served content whose own records also list the policy.
 func (s *State) backendsWithPolicy(g *gateway, l live, policy record.Object) []record.Key {
 	return filter(ofKind(l.Refs, record.KindBackend), func(k record.Key) bool {
-		return len(entriesForPolicy(s.liveOn(g, k).decoded, policy)) > 0
+		return len(entriesForPolicy(s.contentServedBy(g, k).decoded, policy)) > 0
 	})
 }
 
-// gapInBackends returns a gap if a route's backend was compiled with a different version of the route's policy.
+// gapInBackends returns why a route's policy is not in effect yet if one of the route's backends was compiled with a
+// different version of the policy. Otherwise it returns nil.
 func (s *State) gapInBackends(g *gateway, l live, policy record.Object) *policyGap {
 	for _, k := range s.backendsWithPolicy(g, l, policy) {
-		if b := s.liveOn(g, k); entriesForPolicy(b.decoded, policy)[0].Policy != policy {
-			b.pending = kindAndName(k) + ": " + cmp.Or(b.pending, msgNotCompiled)
-			return gapNotLive(b)
+		if b := s.contentServedBy(g, k); entriesForPolicy(b.decoded, policy)[0].Policy != policy {
+			b.pending = kindAndName(k) + ": " + cmp.Or(b.pending, msgPolicyVersionNotCompiled)
+			return gapForUnservedVersion(b)
 		}
 	}
 	return nil
 }
 
-const msgNotCompiled = "it has not been compiled with this version of the policy yet"
+const msgPolicyVersionNotCompiled = "it has not been compiled with this version of the policy yet"
 
-// liveOn returns the content of a record that a Gateway serves.
-func (s *State) liveOn(g *gateway, k record.Key) live {
+// contentServedBy returns the content of a record as the given Gateway serves it.
+func (s *State) contentServedBy(g *gateway, k record.Key) live {
 	switch e := s.entries[k]; {
 	case k == g.key:
 		return g.live
@@ -138,11 +140,11 @@ func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l l
 	})
 	current := at >= 0
 	if l.degraded || l.pending != "" &&
-		(!current || !sameChecks(entries, entriesForPolicy(s.entries[u.key].cur, policy))) {
-		return gapNotLive(l)
+		(!current || !samePolicyVersion(entries, entriesForPolicy(s.entries[u.key].cur, policy))) {
+		return gapForUnservedVersion(l)
 	}
 	if !current {
-		return whyUnlisted(u, l, policy, entries)
+		return gapForUnlistedPolicy(u, l, policy, entries)
 	}
 	for _, a := range entries {
 		if a.Guard != nil && a.Guard.Problem != nil {
@@ -162,24 +164,24 @@ func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l l
 	case record.KindRoute:
 		return cmp.Or(gapInRules(l.route(), entries), s.gapInBackends(g, l, policy),
 			s.gapInBindings(g, u.key, entries), gapInL4Route(l.route(), entries),
-			s.gapInRouteHeaders(g, policy, u.key, l))
+			s.missingRouteHeaderGap(g, policy, u.key, l))
 	case record.KindBackend:
-		return g.gapInUnverified(policy, u.key, l)
+		return g.unverifiedTLSGap(policy, u.key, l)
 	}
 	owner := g.setsByKey[u.key]
 	return cmp.Or(g.gapInListeners(owner, policy, u.target.Section), g.gapInProtocols(owner, entries[at]))
 }
 
-// sameChecks reports whether two lists of entries hold the same version of a policy, including the data that the policy
+// samePolicyVersion reports whether two lists of entries hold the same version of a policy, including the data that the policy
 // takes from other objects.
-func sameChecks(x, y []record.Attached) bool {
+func samePolicyVersion(x, y []record.Attached) bool {
 	return slices.EqualFunc(x, y, func(a, b record.Attached) bool {
 		return a.Policy == b.Policy && a.Section == b.Section &&
 			(a.Guard == nil || b.Guard != nil && a.Guard.Digest == b.Guard.Digest)
 	})
 }
 
-func gapNotLive(l live) *policyGap {
+func gapForUnservedVersion(l live) *policyGap {
 	switch {
 	case l.rolledBack:
 		return &policyGap{reason: "RolledBack", message: l.pending}
@@ -189,8 +191,8 @@ func gapNotLive(l live) *policyGap {
 	return &policyGap{reason: reasonPending, message: l.pending}
 }
 
-// whyUnlisted returns why the newest content of a record does not list this version of a policy.
-func whyUnlisted(u policyUse, l live, policy record.Object, entries []record.Attached) *policyGap {
+// gapForUnlistedPolicy returns why the newest content of a record does not list this version of a policy.
+func gapForUnlistedPolicy(u policyUse, l live, policy record.Object, entries []record.Attached) *policyGap {
 	var problems []record.Problem
 	if l.decoded != nil {
 		switch r := l.value.(type) {
@@ -215,7 +217,7 @@ func whyUnlisted(u policyUse, l live, policy record.Object, entries []record.Att
 			return &policyGap{reason: record.ReasonNotEnforced, message: p.Message}
 		}
 	}
-	return &policyGap{reason: reasonPending, message: msgNotCompiled}
+	return &policyGap{reason: reasonPending, message: msgPolicyVersionNotCompiled}
 }
 
 // allRulesHaveOwnPolicy reports whether every rule of a route has an AccessPolicy that targets the rule by name.
@@ -226,7 +228,8 @@ func allRulesHaveOwnPolicy(r *record.Route) bool {
 	})
 }
 
-// gapInRefs returns a gap if a Gateway lacks a policy's newest credentials, or a server that the policy calls.
+// gapInRefs returns why a policy is not enforced if the Gateway does not yet serve the newest version of a credential
+// or an authorization server that the policy refers to, or if one of them is unusable. Otherwise it returns nil.
 func (s *State) gapInRefs(g *gateway, refs []record.Key) *policyGap {
 	for _, k := range refs {
 		e := s.entries[k].forFleet(g.fleet)
@@ -235,7 +238,7 @@ func (s *State) gapInRefs(g *gateway, refs []record.Key) *policyGap {
 		case e == nil:
 			return &policyGap{reason: reasonPending, message: waitingFor(k)}
 		case e.live.pending != "":
-			return gapNotLive(e.live)
+			return gapForUnservedVersion(e.live)
 		case secret != nil && secret.Problem != nil:
 			return &policyGap{reason: string(gatewayv1.PolicyReasonInvalid), message: secret.Problem.Message}
 		case backend != nil && backend.Missing:
@@ -245,7 +248,8 @@ func (s *State) gapInRefs(g *gateway, refs []record.Key) *policyGap {
 	return nil
 }
 
-// gapInRules returns a gap if a rule has the policy, but is invalid and responds with 500 without running the policy.
+// gapInRules returns why a policy is not enforced if one of the rules that it applies to is invalid. Such a rule
+// responds with 500 without running the policy. It returns nil if all these rules are valid.
 func gapInRules(r *record.Route, entries []record.Attached) *policyGap {
 	for _, p := range r.Problems {
 		if p.Condition == string(gatewayv1.RouteConditionAccepted) &&
@@ -257,8 +261,8 @@ func gapInRules(r *record.Route, entries []record.Attached) *policyGap {
 	return nil
 }
 
-// gapInBindings returns a gap if requests that a route's policy is meant for do not reach the rules that have the
-// policy.
+// gapInBindings returns why a route's policy is not enforced if requests that it is meant for never reach the rules
+// that have it, for example because another route takes them. Otherwise it returns nil.
 func (s *State) gapInBindings(g *gateway, route record.Key, entries []record.Attached) *policyGap {
 	a := s.routes[route].attachments.to(g.key)
 	if a == nil || len(entries) == 0 {
@@ -304,7 +308,8 @@ func (s *served) ruleHasPolicy(policy record.Object, rule int) bool {
 	})
 }
 
-// gapInListeners returns a gap if the listeners that a Gateway's or ListenerSet's policy targets do not run the policy.
+// gapInListeners returns why a Gateway's or ListenerSet's policy does not run on the listeners that it targets, or nil
+// if it runs on them.
 func (g *gateway) gapInListeners(owner *listenerSet, policy record.Object, section string) *policyGap {
 	served := owner == nil && section == "" && g.withheld == "" // the policy applies to ListenerSets too
 	for _, l := range g.of(owner) {
@@ -316,7 +321,7 @@ func (g *gateway) gapInListeners(owner *listenerSet, policy record.Object, secti
 			if rival != nil && rival.served() && slices.ContainsFunc(g.policiesFor(l).access, has) &&
 				!slices.ContainsFunc(g.policiesFor(rival).access, has) {
 				return &policyGap{reason: ReasonNotServed, message: fmt.Sprintf("%s takes the requests of listener %q, "+
-					"without the policy; see its conditions", rival.nameFor(l), l.Name)}
+					"without the policy; see its conditions", rival.nameInStatusOf(l), l.Name)}
 			}
 			continue
 		}
@@ -332,7 +337,7 @@ func (g *gateway) gapInListeners(owner *listenerSet, policy record.Object, secti
 				"no filter slot left for the policy, so it reports nothing there: remove another policy or a "+
 				"filter", l.Name)}
 		}
-		if why := gapInHeaders(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
+		if why := missingHeaderGap(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
 			return why
 		}
 	}
@@ -341,7 +346,7 @@ func (g *gateway) gapInListeners(owner *listenerSet, policy record.Object, secti
 			message: "no listener that the policy applies to is served; see their conditions"}
 	}
 	if g.appliesToListenerSets(owner, section) {
-		return gapInHeaders(policy, g.inherited.headersOfPolicies(g.edge()))
+		return missingHeaderGap(policy, g.inherited.headersOfPolicies(g.edge()))
 	}
 	return nil
 }

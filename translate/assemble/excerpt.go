@@ -15,10 +15,10 @@ import (
 // Excerpt is the part of a State that a change can affect, together with everything that this part depends on. Its size
 // depends on the change, not on the size of the State.
 //
-// A route competes only with the routes of its virtual hosts. Adding or removing a host moves requests only to or from
-// less specific hosts. Whether a competitor still gets any request also depends on its other hosts. So an excerpt holds
-// the changed routes, their competitors, and the competitors' competitors, each with its listeners, backends and
-// policies.
+// A route competes for requests only with the other routes of its virtual hosts. Adding or removing a host moves
+// requests only to or from less specific hosts. A competitor's status says whether it still gets any request, which
+// also depends on the routes of its other hosts. So an excerpt holds the changed routes, their competitors, and the
+// competitors' competitors, each with its listeners, backends and policies.
 type Excerpt struct {
 	Records
 	// Changed lists the routes that may respond differently after the change.
@@ -30,18 +30,18 @@ type Excerpt struct {
 	fingerprints map[string]string // see State.hostFingerprints
 }
 
-// maxExcerptRecords limits the size of an excerpt, because Apply is blocked while an excerpt is built. Beyond this
-// size, copying all records blocks Apply for less time.
+// maxExcerptRecords limits the size of an excerpt, because building one blocks State.Apply. Beyond this size,
+// State.Copy blocks it for less time.
 const maxExcerptRecords = 2000
 
-// gatewayHost is a hostname on all ports of a Gateway.
+// gatewayHost identifies a hostname of a Gateway, regardless of the port.
 type gatewayHost struct {
 	gateway  record.Key
 	hostname string
 }
 
 // Excerpt returns the excerpt for a change to the records in newer. A nil content stands for a deletion. It returns
-// false if the change may reach further than an excerpt can cover: if it involves listeners, L4 routes, HTTP upgrades,
+// false if an excerpt cannot cover the change's effects: if the change involves listeners, L4 routes, HTTP upgrades,
 // multi-cluster Services, or more than maxExcerptRecords records.
 func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 	if len(newer) > maxExcerptRecords {
@@ -49,29 +49,29 @@ func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	x := &excerptBuilder{State: s, newer: map[record.Key]*entry{}, included: map[record.Key]Change{}, visited: set{},
-		affected: set{}, exposed: set{}, hosts: map[gatewayHost]bool{}, affectedHosts: map[gatewayHost]bool{},
-		hostsIncluded: set{}, wildcardMatches: map[record.Key]int{}}
+	x := &excerptBuilder{State: s, changedEntries: map[record.Key]*entry{}, included: map[record.Key]Change{}, visited: set{},
+		affected: set{}, statusMayChange: set{}, hosts: map[gatewayHost]bool{}, affectedHosts: map[gatewayHost]bool{},
+		routesWithHostsIncluded: set{}, wildcardMatches: map[record.Key]int{}}
 	for k, content := range newer {
-		x.newer[k] = nil
+		x.changedEntries[k] = nil
 		if content != nil {
-			x.newer[k] = s.entryOf(Change{Key: k, Cur: &Content{Content: *content}}, nil)
+			x.changedEntries[k] = s.entryOf(Change{Key: k, Cur: &Content{Content: *content}}, nil)
 		}
 	}
 	for k := range newer {
 		x.addAffected(k)
 	}
-	if x.tooWide {
+	if x.changeTooBroad {
 		return Excerpt{}, false
 	}
 	return Excerpt{Records: Records{config: s.config, changes: x.included, drains: s.drains, isExcerpt: true},
 		Changed: ofKind(slices.Collect(maps.Keys(x.affected)), record.KindRoute),
-		Exposed: slices.Collect(maps.Keys(x.exposed)), hosts: x.hosts, fingerprints: s.hostFingerprints(x.hosts)}, true
+		Exposed: slices.Collect(maps.Keys(x.statusMayChange)), hosts: x.hosts, fingerprints: s.hostFingerprints(x.hosts)}, true
 }
 
-// Resembles reports whether s, which was assembled from the excerpt's records, serves the excerpt's hosts as the full
-// State did. The two can differ if a result depends on the number of listeners, as a port's protocol and the
-// certificate budget do.
+// Resembles reports whether a State that was assembled from the excerpt's records serves the excerpt's hosts in the
+// same way as the full State did. The two can differ, because the excerpt omits listeners, and some results depend on
+// how many there are: a port's protocol and the certificate budget.
 func (x Excerpt) Resembles(s *State) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -94,8 +94,8 @@ func (s *State) hostFingerprints(hosts map[gatewayHost]bool) map[string]string {
 	return out
 }
 
-// coveringListeners yields the listeners that cover a host. Each comes with its virtual host of that name, or with nil
-// if it has none.
+// coveringListeners yields the listeners whose hostname equals the given hostname or covers it with a wildcard. With
+// each listener, it yields the listener's virtual host for exactly that hostname, or nil if there is none.
 func (s *State) coveringListeners(at gatewayHost) iter.Seq2[*listener, *host] {
 	return func(yield func(*listener, *host) bool) {
 		f, name := s.fleets[at.gateway], domain(at.hostname)
@@ -121,26 +121,26 @@ func (s *State) coveringListeners(at gatewayHost) iter.Seq2[*listener, *host] {
 // excerptBuilder collects an Excerpt. Its methods process each record or host at most once.
 type excerptBuilder struct {
 	*State
-	newer           map[record.Key]*entry
-	included        map[record.Key]Change
-	visited         set // the keys passed to include, whether or not their records exist
-	affected        set
-	exposed         set
-	hostsIncluded   set
-	wildcardMatches map[record.Key]int // by Gateway: upper bound on the matches added to its wildcard hosts
-	hosts           map[gatewayHost]bool
-	affectedHosts   map[gatewayHost]bool
-	tooWide         bool // the change reaches too far for an excerpt
+	changedEntries          map[record.Key]*entry
+	included                map[record.Key]Change
+	visited                 set // the keys passed to include, whether or not their records exist
+	affected                set
+	statusMayChange         set
+	routesWithHostsIncluded set
+	wildcardMatches         map[record.Key]int // by Gateway: upper bound on the matches added to its wildcard hosts
+	hosts                   map[gatewayHost]bool
+	affectedHosts           map[gatewayHost]bool
+	changeTooBroad          bool // the change affects more than an excerpt can cover
 }
 
-// versions returns the entries of a record before and after the change, omitting an entry that does not exist.
-func (x *excerptBuilder) versions(k record.Key) []*entry {
-	return filter([]*entry{x.entries[k], x.newer[k]}, func(e *entry) bool { return e != nil })
+// entriesBeforeAndAfter returns the entries of a record before and after the change, omitting an entry that does not exist.
+func (x *excerptBuilder) entriesBeforeAndAfter(k record.Key) []*entry {
+	return filter([]*entry{x.entries[k], x.changedEntries[k]}, func(e *entry) bool { return e != nil })
 }
 
 // addAffected adds a changed record, and all records that change with it.
 func (x *excerptBuilder) addAffected(k record.Key) {
-	if _, done := x.affected[k]; done || x.tooWide {
+	if _, done := x.affected[k]; done || x.changeTooBroad {
 		return
 	}
 	x.affected[k] = struct{}{}
@@ -149,22 +149,22 @@ func (x *excerptBuilder) addAffected(k record.Key) {
 	case record.KindRoute:
 		x.addAffectedRoute(k)
 	case record.KindPolicy:
-		x.exposePolicy(k)
-		for _, e := range x.versions(k) {
-			x.tooWide = x.tooWide || slices.ContainsFunc(e.targets(), hasListeners)
+		x.addPolicyStatusInputs(k)
+		for _, e := range x.entriesBeforeAndAfter(k) {
+			x.changeTooBroad = x.changeTooBroad || slices.ContainsFunc(e.targets(), hasListeners)
 		}
 	case record.KindNamespace:
-		x.each(x.spaces[space{k.Cluster, k.Namespace}].All(), x.addAffected)
+		x.forEachKey(x.spaces[space{k.Cluster, k.Namespace}].All(), x.addAffected)
 	case record.KindEndpoints, record.KindBackend:
 		_, service := k.BackendObject()
-		x.tooWide = x.tooWide || x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
+		x.changeTooBroad = x.changeTooBroad || x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
 			Name: service}] != nil
 		x.addAffected(backendKey(k))
-		x.each(x.referrers[k].All(), x.addAffected)
+		x.forEachKey(x.referrers[k].All(), x.addAffected)
 	case record.KindSecret, record.KindTrust:
-		x.each(x.referrers[k].All(), x.addAffected)
+		x.forEachKey(x.referrers[k].All(), x.addAffected)
 	default:
-		x.tooWide = true
+		x.changeTooBroad = true
 	}
 }
 
@@ -172,7 +172,7 @@ func hasListeners(k record.Key) bool {
 	return k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 }
 
-func (x *excerptBuilder) each(keys iter.Seq[record.Key], add func(record.Key)) {
+func (x *excerptBuilder) forEachKey(keys iter.Seq[record.Key], add func(record.Key)) {
 	for k := range keys {
 		add(k)
 	}
@@ -180,12 +180,12 @@ func (x *excerptBuilder) each(keys iter.Seq[record.Key], add func(record.Key)) {
 
 func (x *excerptBuilder) addAffectedRoute(k record.Key) {
 	kind, _ := recordname.Split(k.Name)
-	x.tooWide = x.tooWide || kind != "HTTPRoute" && kind != "GRPCRoute"
-	x.tooWide = x.tooWide || x.usesCopyBudget(k.Cluster, k.Namespace)
-	x.exposeRoute(k)
+	x.changeTooBroad = x.changeTooBroad || kind != "HTTPRoute" && kind != "GRPCRoute"
+	x.changeTooBroad = x.changeTooBroad || x.usesCopyBudget(k.Cluster, k.Namespace)
+	x.addRouteStatusInputs(k)
 	matches, counted := 0, map[gatewayHost]bool{}
-	for _, d := range x.contents(k) {
-		x.tooWide = x.tooWide || slices.ContainsFunc(d.route().Policies, allowsUpgrades)
+	for _, d := range x.routeContents(k) {
+		x.changeTooBroad = x.changeTooBroad || slices.ContainsFunc(d.route().Policies, allowsUpgrades)
 		n := 0
 		for _, rule := range d.route().Rules {
 			n += max(1, len(rule.Matches))
@@ -197,12 +197,13 @@ func (x *excerptBuilder) addAffectedRoute(k record.Key) {
 		if inAllScopes(domain(at.hostname)) && !counted[at] {
 			counted[at] = true
 			x.wildcardMatches[at.gateway] += matches
-			x.tooWide = x.tooWide || x.mayDisableScopes(at, x.wildcardMatches[at.gateway])
+			x.changeTooBroad = x.changeTooBroad || x.mayDisableScopes(at, x.wildcardMatches[at.gateway])
 		}
 	}
 }
 
-// mayDisableScopes reports whether additional matches in a wildcard host may make its Gateway stop using scoped routes.
+// mayDisableScopes reports whether adding the given number of route matches to a wildcard host may make its Gateway
+// stop using scoped routes. These matches are copied into every scope, and maxCopied limits their number.
 func (x *excerptBuilder) mayDisableScopes(at gatewayHost, matches int) bool {
 	for l := range x.coveringListeners(at) {
 		if len(l.configs) > 1 && l.configs[0].copied()+matches > maxCopied {
@@ -212,9 +213,9 @@ func (x *excerptBuilder) mayDisableScopes(at gatewayHost, matches int) bool {
 	return false
 }
 
-// contents returns all decodable contents of a route, from before and after the change.
-func (x *excerptBuilder) contents(k record.Key) (out []*decoded) {
-	for _, e := range x.versions(k) {
+// routeContents returns all decodable contents of a route, from before and after the change.
+func (x *excerptBuilder) routeContents(k record.Key) (out []*decoded) {
+	for _, e := range x.entriesBeforeAndAfter(k) {
 		out = append(out, e.cur, e.prev, e.back)
 	}
 	return filter(out, func(d *decoded) bool { return d != nil && d.err == nil })
@@ -224,10 +225,10 @@ func (x *excerptBuilder) contents(k record.Key) (out []*decoded) {
 // namespace.
 func (x *excerptBuilder) hostsOf(k record.Key) (out []gatewayHost) {
 	labels := []map[string]string{x.labels(k)}
-	if n := liveAs[record.Namespace](x.newer[namespaceOf(k)]); n != nil {
+	if n := liveAs[record.Namespace](x.changedEntries[namespaceOf(k)]); n != nil {
 		labels = append(labels, maps.Collect(maps.All(n.Labels))) // A nil map would mean that there is no Namespace.
 	}
-	for _, d := range x.contents(k) {
+	for _, d := range x.routeContents(k) {
 		for _, g := range x.gatewaysOf(k, d) {
 			for i := 0; x.fleets[g] != nil && i < len(labels); i++ {
 				for _, hostname := range x.fleets[g].gateway.hostnamesFor(k, d.route(), labels[i]) {
@@ -263,7 +264,7 @@ func (x *excerptBuilder) addAffectedHost(at gatewayHost) {
 		return
 	}
 	x.affectedHosts[at] = true
-	x.each(x.routesIn(at), x.exposeRoute)
+	x.forEachKey(x.routesIn(at), x.addRouteStatusInputs)
 	for hostname := range coveringHostnames(at.hostname) {
 		x.includeHost(gatewayHost{at.gateway, hostname})
 	}
@@ -282,56 +283,57 @@ func (x *excerptBuilder) routesIn(at gatewayHost) iter.Seq[record.Key] {
 	}
 }
 
-// markExposed records that the change may affect a record's status. It reports whether the caller still has to add the
+// markStatusMayChange records that the change may affect a record's status. It reports whether the caller still has to add the
 // status's dependencies.
-func (x *excerptBuilder) markExposed(k record.Key) bool {
-	_, done := x.exposed[k]
+func (x *excerptBuilder) markStatusMayChange(k record.Key) bool {
+	_, done := x.statusMayChange[k]
 	x.include(k)
-	if len(x.versions(k)) == 0 {
+	if len(x.entriesBeforeAndAfter(k)) == 0 {
 		return false
 	}
-	x.exposed[k] = struct{}{}
-	return !done && !x.tooWide
+	x.statusMayChange[k] = struct{}{}
+	return !done && !x.changeTooBroad
 }
 
-// exposeRoute adds everything that the status of a route depends on. It also exposes the policies that depend on the
-// route.
-func (x *excerptBuilder) exposeRoute(k record.Key) {
-	if !x.markExposed(k) {
+// addRouteStatusInputs records that the change may affect a route's status, and adds everything that this status
+// depends on. It does the same for the policies of the route, of its parents and of the records that it refers to.
+func (x *excerptBuilder) addRouteStatusInputs(k record.Key) {
+	if !x.markStatusMayChange(k) {
 		return
 	}
 	x.includeWithHosts(k)
 	concerned := []record.Key{k}
-	for _, d := range x.contents(k) {
+	for _, d := range x.routeContents(k) {
 		concerned = slices.Concat(concerned, d.Refs, parentsOf(k, d), x.gatewaysOf(k, d))
 	}
 	for _, target := range concerned {
-		x.each(slices.Values(x.policiesOf(target)), x.exposePolicy)
+		x.forEachKey(slices.Values(x.policiesOf(target)), x.addPolicyStatusInputs)
 	}
 }
 
 // policiesOf returns the policies that target a record, and the policies that the record lists.
 func (x *excerptBuilder) policiesOf(k record.Key) (out []record.Key) {
-	for _, e := range x.versions(k) {
+	for _, e := range x.entriesBeforeAndAfter(k) {
 		out = append(out, e.listedPolicies()...)
 	}
 	if k.Kind == record.KindBackend {
-		k = targetOf(k)
+		k = backendTargetKey(k)
 	}
 	return slices.AppendSeq(out, x.targeting[k].All())
 }
 
-// exposePolicy adds everything that the status of a policy depends on.
-func (x *excerptBuilder) exposePolicy(k record.Key) {
-	if !x.markExposed(k) {
+// addPolicyStatusInputs records that the change may affect a policy's status, and adds everything that this status
+// depends on.
+func (x *excerptBuilder) addPolicyStatusInputs(k record.Key) {
+	if !x.markStatusMayChange(k) {
 		return
 	}
-	x.each(x.carriers[k].All(), x.includeWithHosts)
-	for _, e := range x.versions(k) {
+	x.forEachKey(x.carriers[k].All(), x.includeWithHosts)
+	for _, e := range x.entriesBeforeAndAfter(k) {
 		for _, target := range e.targets() {
 			x.includeWithHosts(target)
 			for backend := range x.used[target].All() {
-				x.each(x.referrers[backend].All(), x.includeWithHosts)
+				x.forEachKey(x.referrers[backend].All(), x.includeWithHosts)
 			}
 		}
 	}
@@ -339,12 +341,12 @@ func (x *excerptBuilder) exposePolicy(k record.Key) {
 
 // includeWithHosts adds a record and, if it is a route, its hosts.
 func (x *excerptBuilder) includeWithHosts(k record.Key) {
-	_, done := x.hostsIncluded[k]
+	_, done := x.routesWithHostsIncluded[k]
 	x.include(k)
-	if done || x.tooWide || k.Kind != record.KindRoute {
+	if done || x.changeTooBroad || k.Kind != record.KindRoute {
 		return
 	}
-	x.hostsIncluded[k] = struct{}{}
+	x.routesWithHostsIncluded[k] = struct{}{}
 	for _, at := range x.hostsOf(k) {
 		x.includeHost(at)
 	}
@@ -363,21 +365,21 @@ func (x *excerptBuilder) includeHost(at gatewayHost) {
 			}
 		}
 	}
-	x.each(x.routesIn(at), x.include)
+	x.forEachKey(x.routesIn(at), x.include)
 }
 
 // include adds a record, and the records that are needed to assemble it.
 func (x *excerptBuilder) include(k record.Key) {
-	if _, done := x.visited[k]; done || x.tooWide {
+	if _, done := x.visited[k]; done || x.changeTooBroad {
 		return
 	}
 	x.visited[k] = struct{}{}
-	x.tooWide = k.Kind == record.KindBackend && isImport(k) || len(x.visited) > maxExcerptRecords
+	x.changeTooBroad = k.Kind == record.KindBackend && isImport(k) || len(x.visited) > maxExcerptRecords
 	if e := x.entries[k]; e != nil {
 		x.included[k] = e.change()
 	}
-	for _, e := range x.versions(k) {
-		x.each(slices.Values(x.dependencies(e)), x.include)
+	for _, e := range x.entriesBeforeAndAfter(k) {
+		x.forEachKey(slices.Values(x.dependencies(e)), x.include)
 	}
 }
 

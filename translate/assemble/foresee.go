@@ -30,7 +30,7 @@ func (s *State) Foresee(k record.Key) (out Foreseen) {
 	for _, key := range s.gatewaysServing(k) {
 		g := s.fleets[key].gateway
 		for _, l := range g.of(g.setsByKey[k]) {
-			elected, owner := l.port.protocolUsage.winner(l.Port), l.port.owner(l.hostname)
+			elected, owner := l.port.protocolUsage.winningProtocol(l.Port), l.port.owner(l.hostname)
 			out.LosesPort = out.LosesPort || l.valid() && elected != "" && elected != l.protocolFamily()
 			out.KeepsHostname = out.KeepsHostname || !l.holdsHostname() && elected != l.protocolFamily() &&
 				owner != nil && owner.served() &&
@@ -48,13 +48,14 @@ func (a *attachment) previewUpgrade(k record.Key, state *routeState, out *Forese
 	upgrades := func(m record.Match) bool { return decodeHTTPSRedirect(m.Bytes) != nil }
 	for _, b := range a.bindings {
 		for i, rule := range r.Rules {
-			ofListener, ofRule := b.listener.plaintextAuth(r, i)
+			ofListener, ofRule := b.listener.hasPlaintextAuth(r, i)
 			out.RedirectsFirst = out.RedirectsFirst || (ofListener || ofRule) && slices.ContainsFunc(rule.Matches, upgrades)
 		}
 	}
 }
 
-// Limits reports whether a record is a route on which another setting limits a field, such as loadBalancing.
+// Limits reports whether a record is a route in which the named field, such as loadBalancing, lacks its full effect
+// because of another setting.
 //
 // It exists only for the preview of one upgrade, and remains because it is part of a released API. Do not use it in new
 // code.

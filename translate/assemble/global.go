@@ -11,10 +11,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The global policies of a Gateway form one Extension resource, which the Gateway's connection managers run as their
-// first filter. So a change to the policies touches no route, except on the HTTPS listeners of ListenerSets (see
-// envoy.RunGlobalFilter). TCP and TLS listeners enforce only the policies' address lists, and ignore the other
-// settings.
+// The global policies of a Gateway form one xDS Extension resource, which the Gateway's HTTP connection managers run as
+// their first filter. So a change to the policies changes no RouteConfiguration, except on the HTTPS listeners of
+// ListenerSets (see envoy.RunGlobalFilter). TCP and TLS listeners enforce only the policies' lists of allowed and
+// denied client addresses.
 
 // globals are the global policies of a Gateway.
 type globals struct {
@@ -27,8 +27,9 @@ type globals struct {
 	version                string // hash of extension
 }
 
-// afterGlobalFilter holds routes back until the proxy has accepted the same filters in the Extension. If the proxy
-// rejected the filters as a part of the routes, the routes' owners would be blamed.
+// afterGlobalFilter delays a RouteConfiguration that embeds the global policies' filters until the proxy has accepted
+// the same filters in the Extension. If the proxy first rejected them as a part of the RouteConfiguration, the tenants'
+// routes would be blamed.
 var afterGlobalFilter = &resource.After{Extension: envoy.GlobalFilter}
 
 // hasGlobalsInRoutes reports whether the RouteConfiguration of a listener carries the global policies.
@@ -55,7 +56,8 @@ func (s *State) clusterLabelsEntry(cluster string) *entry {
 	return s.entries[record.Key{Kind: record.KindCluster, Name: cluster}]
 }
 
-// selectableWithoutLabels is like selectable, but omits the Gateway's own labels.
+// selectableWithoutLabels returns the attributes by which global policies select a Gateway, except for the Gateway's
+// own labels.
 func (s *State) selectableWithoutLabels(gateway record.Key) Selectable {
 	out := Selectable{Cluster: gateway.Cluster,
 		Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
@@ -65,7 +67,7 @@ func (s *State) selectableWithoutLabels(gateway record.Key) Selectable {
 	return out
 }
 
-func (s *State) selectable(g *gateway) Selectable {
+func (s *State) selectionAttributesOf(g *gateway) Selectable {
 	out := s.selectableWithoutLabels(g.key)
 	out.Labels, out.labelsKnown = [2]map[string]string{g.record.Labels, g.record.Labels}, true
 	if newest := s.entries[g.key].cur; newest.err == nil {
@@ -79,7 +81,7 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 	for k := range s.globals {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
 			out.incomplete = true
-		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectable(g).IsSelectedBy(p) {
+		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectionAttributesOf(g).IsSelectedBy(p) {
 			out.policies = append(out.policies, g.addressing.failClosedGlobal(p))
 		}
 	}
@@ -89,8 +91,8 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 	return out
 }
 
-// rankGlobal returns the sort rank of a global policy. Blocking policies come first, so that a blocked client neither
-// fills the log nor uses up a rate limit.
+// rankGlobal returns the sort rank of a global policy. Policies that only deny come first, then policies in Report
+// mode, then rate limits. So a denied client is neither logged by a reporting policy nor counted by a rate limit.
 func rankGlobal(p *record.GlobalPolicy) int {
 	switch {
 	case p.Attached.Guard.Reports:
@@ -101,15 +103,16 @@ func rankGlobal(p *record.GlobalPolicy) int {
 	return 0
 }
 
-// flushGlobals updates the Extension. The Extension has no Parts, because the search for a rejected part would send
-// proxies trial configurations that lack a policy. The leader handles a rejection of the Extension instead.
+// flushGlobals updates the Extension resource that holds the global policies. The resource lists no Parts. When proxies
+// reject a resource with Parts, the xDS server looks for the faulty part by sending versions without some of them, and
+// here each such version would drop a policy. The leader handles a rejection of the Extension instead.
 func (g *gateway) flushGlobals(s *State) {
 	if !g.applies(format.GlobalPolicies) {
 		return
 	}
 	if next := s.globalsOf(g); g.globals.version == "" || next.incomplete ||
-		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobal) {
-		if !slices.EqualFunc(next.failClosedPolicies(), g.globals.failClosedPolicies(), sameGlobal) {
+		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobalPolicy) {
+		if !slices.EqualFunc(next.failClosedPolicies(), g.globals.failClosedPolicies(), sameGlobalPolicy) {
 			// The statuses of all routes change.
 			g.overruling = slices.AppendSeq(g.overruling, s.attached[g.key].All())
 		}
@@ -124,9 +127,9 @@ func (g *gateway) flushGlobals(s *State) {
 	}
 }
 
-// sameGlobal reports whether a and b are the same policy. It compares fail-closed policies by value, because they are
-// copies.
-func sameGlobal(a, b *record.GlobalPolicy) bool {
+// sameGlobalPolicy reports whether two global policies are the same. It compares pointers, except for fail-closed
+// policies, which failClosedGlobal allocates anew on each call and which are compared by value.
+func sameGlobalPolicy(a, b *record.GlobalPolicy) bool {
 	return a == b || globalFailsClosed(a) && globalFailsClosed(b) && reflect.DeepEqual(a, b)
 }
 
@@ -167,7 +170,7 @@ func (g *gateway) setGlobals(next globals) {
 	if next.version == old.version && !next.incomplete {
 		return
 	}
-	if !reflect.DeepEqual(next.addresses(), old.addresses()) {
+	if !reflect.DeepEqual(next.addressRules(), old.addressRules()) {
 		for _, st := range g.streams {
 			g.dirtyStreams[st] = struct{}{}
 		}
@@ -201,8 +204,8 @@ func (g *gateway) servesAny(protocols ...string) bool {
 	return false
 }
 
-// addresses returns the lists of addresses that the policies enforce.
-func (g globals) addresses() (out []*record.Addresses) {
+// addressRules returns each policy's lists of allowed and denied client addresses.
+func (g globals) addressRules() (out []*record.Addresses) {
 	for _, p := range g.policies {
 		if ranges := p.Attached.Guard.Addresses; ranges != nil {
 			out = append(out, ranges)

@@ -40,8 +40,8 @@ func selectsLabels(selector string, set labels.Set) bool {
 	return err != nil || parsed.Matches(set)
 }
 
-// RolloutWithin returns a rollout that has the same effect as r in one cluster, and reveals nothing about other
-// clusters. It returns nil if no version of the policy selects the cluster.
+// RolloutWithin returns a copy of a rollout that has the same effect in the given cluster, and reveals nothing about
+// other clusters. own holds that cluster's labels. It returns nil if no version of the policy selects the cluster.
 func RolloutWithin(r *record.GlobalRollout, cluster string, own map[string]string) *record.GlobalRollout {
 	out := &record.GlobalRollout{Waiting: []string{cluster}, Before: map[string]string{}}
 	add := func(fleet string) {

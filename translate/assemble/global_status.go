@@ -32,9 +32,9 @@ type GlobalTarget struct {
 	edge     envoy.Edge
 }
 
-// WrongInput returns why a policy does not receive a header that it reads, or may not see the real addresses of the
-// Gateway's clients. It returns "" if the policy gets all its input. behindService says whether the fleet runs behind a
-// Service that Fleetgate has created.
+// WrongInput returns why a global policy would work with wrong input on this Gateway: a header that it reads is
+// dropped, or it may not see the real client addresses. It returns "" if the input is right. behindService says whether
+// the fleet runs behind a Service that Fleetgate has created.
 func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
 	if why := t.whyWrongClientIP(g, behindService); why != "" || !t.HTTP {
 		return why
@@ -80,7 +80,7 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(s.fleets), record.Key.Compare) {
 		g := s.fleets[k].gateway
-		t := GlobalTarget{Selectable: s.selectable(g), Index: max(index, s.entries[k].cur.Index),
+		t := GlobalTarget{Selectable: s.selectionAttributesOf(g), Index: max(index, s.entries[k].cur.Index),
 			Version: g.globals.version, HTTP: g.servesAny(protocolHTTP, protocolHTTPS),
 			Streams: g.servesAny(protocolTCP, protocolTLS), Datagrams: g.servesAny(protocolUDP),
 			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil,
@@ -120,8 +120,9 @@ func (s *State) rolloutOf(k record.Key, p *record.Policy) *record.GlobalRollout 
 	return r
 }
 
-// globalConditions returns the conditions of a global policy. The rollout r may be nil. The conditions include
-// Programmed only if a fleet has failed. Otherwise the proxies' ACKs determine that condition.
+// globalConditions returns the conditions of a global policy. The rollout may be nil. The result includes Programmed
+// only if the rollout has failed on some fleet. In all other cases, that condition is derived later from the proxies'
+// ACKs.
 func globalConditions(p *record.Policy, r *record.GlobalRollout) []metav1.Condition {
 	out := policyConditions(p)
 	if r == nil || len(r.Failed) == 0 {

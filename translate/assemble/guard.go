@@ -9,18 +9,20 @@ import (
 )
 
 // The policies of a Gateway or a ListenerSet apply to the hosts of its listeners. The records hold the policies in
-// compiled form, and this file combines them. The AccessPolicies of both objects apply together. For all other
-// settings, the most specific policy wins.
+// compiled form, and this file combines them. A ListenerSet's listener runs the AccessPolicies of both the Gateway and
+// the ListenerSet. For all other settings, the most specific policy wins.
 
 // listenerPolicies are the policies that apply to a listener.
 type listenerPolicies struct {
 	access  []*record.Attached // the Gateway's policies, then the ListenerSet's
 	traffic []*record.Attached // from least to most specific
-	stale   bool               // the owner has a newer version with different restrictions that is not live
-	// hasHeaderPlan means that the policies declare how they use headers. If so, and if the listener belongs to a
-	// ListenerSet, the first gatewayCount elements of access are the Gateway's policies.
-	hasHeaderPlan bool
-	gatewayCount  int
+	// the Gateway or ListenerSet has a newer version with different restrictions, which is not served yet
+	restrictionsOutdated bool
+	// hasHeaderPlan means that the Gateway's format level is at least format.HeadersOfPolicies, so that its policies
+	// declare which headers they read and set. If so, and if the listener belongs to a ListenerSet, the first
+	// gatewayPolicyCount elements of access are the Gateway's policies.
+	hasHeaderPlan      bool
+	gatewayPolicyCount int
 }
 
 // add adds the policies that one owner has for the named listener. An empty name selects the policies that a Gateway
@@ -29,10 +31,10 @@ func (p *listenerPolicies) add(owner live, listener string) {
 	policies := policiesOf(owner.decoded)
 	guards := record.GuardsOf(policies, listener)
 	p.access = slices.Concat(p.access, record.ReportsOf(policies, listener), guards)
-	if access, newest := protectionOf(owner.stricter); record.GuardOf(newest, listener) != nil {
-		p.stale = p.stale || !sameAccessPolicies(guards, record.GuardsOf(newest, listener))
+	if access, newest := accessHashAndPolicies(owner.stricter); record.GuardOf(newest, listener) != nil {
+		p.restrictionsOutdated = p.restrictionsOutdated || !sameAccessPolicies(guards, record.GuardsOf(newest, listener))
 	} else if access == record.ReasonNotEnforced {
-		p.stale = true // The newest version fails closed instead of listing its policies.
+		p.restrictionsOutdated = true // The newest version fails closed instead of listing its policies.
 	}
 	for _, section := range slices.Compact([]string{"", listener}) {
 		for i := range policies {
@@ -47,16 +49,16 @@ func sameAccessPolicies(x, y []*record.Attached) bool {
 	return slices.EqualFunc(x, y, sameAccessPolicy)
 }
 
-// sameAccessPolicy reports whether two compiled AccessPolicies allow the same requests. They also count as the same if
-// a new compiler has only renamed the record of their authorization server. The new version may have to wait for the
-// renamed record.
+// sameAccessPolicy reports whether two compiled AccessPolicies allow the same requests. Two compilations of the same
+// policy version also count as the same if their authorization servers have different record keys. That happens when a
+// new compiler renames the server's record, and the old compilation must keep serving until the renamed record arrives.
 func sameAccessPolicy(a, b *record.Attached) bool {
 	x, y := ofKind(a.Guard.Refs, record.KindBackend), ofKind(b.Guard.Refs, record.KindBackend)
 	return a.Guard.Digest == b.Guard.Digest || a.Policy == b.Policy && len(x) > 0 && len(y) > 0 && !slices.Equal(x, y)
 }
 
 func (p listenerPolicies) equal(q listenerPolicies) bool {
-	return p.stale == q.stale && slices.Equal(p.access, q.access) && slices.Equal(p.traffic, q.traffic)
+	return p.restrictionsOutdated == q.restrictionsOutdated && slices.Equal(p.access, q.access) && slices.Equal(p.traffic, q.traffic)
 }
 
 // policiesFor returns the policies of a listener. If l is nil, it returns the policies that apply to every listener
@@ -67,7 +69,7 @@ func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	}
 	out.hasHeaderPlan = g.applies(format.HeadersOfPolicies)
 	if out.hasHeaderPlan {
-		out.gatewayCount = len(out.access)
+		out.gatewayPolicyCount = len(out.access)
 	}
 	switch {
 	case l == nil:
@@ -76,7 +78,7 @@ func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	default:
 		out.add(g.live, l.Name)
 	}
-	out.stale = out.stale || l != nil && g.hasStaleRestrictions(l)
+	out.restrictionsOutdated = out.restrictionsOutdated || l != nil && g.hasStaleRestrictions(l)
 	return out
 }
 
@@ -87,12 +89,12 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 		return nil
 	}
 	out := &listenerFilters{policies: p, passed: inheritedSettingsOf(p.traffic)}
-	if p.stale {
+	if p.restrictionsOutdated {
 		out.close(notEnforcedProblem(msgDeniedUntilNewest))
 	}
 	out.crowded = !p.fitInSlots(own)
-	stages := out.addOwnerChecks(&out.owners[0], p.access[:p.gatewayCount], nil)
-	stages = append(stages, out.addOwnerChecks(&out.owners[1], p.access[p.gatewayCount:], own)...)
+	stages := out.addOwnerChecks(&out.owners[0], p.access[:p.gatewayPolicyCount], nil)
+	stages = append(stages, out.addOwnerChecks(&out.owners[1], p.access[p.gatewayPolicyCount:], own)...)
 	first := envoy.SlotsBeforeCORS // CORS preflights carry no credentials, so the checks run after CORS.
 	if own != nil {
 		first, out.reroutes, out.closed = 0, true, out.closed || len(own.Run) == 0
@@ -136,11 +138,11 @@ func notEnforcedProblem(message string) record.Problem {
 
 // policiesOf returns the policies in the content of a route, a Gateway or a ListenerSet.
 func policiesOf(d *decoded) []record.Attached {
-	_, policies := protectionOf(d)
+	_, policies := accessHashAndPolicies(d)
 	return policies
 }
 
-func protectionOf(d *decoded) (access string, policies []record.Attached) {
+func accessHashAndPolicies(d *decoded) (access string, policies []record.Attached) {
 	if d == nil {
 		return "", nil
 	}
@@ -151,10 +153,10 @@ func protectionOf(d *decoded) (access string, policies []record.Attached) {
 	return record.AccessOf(owner.Access, owner.Problems), owner.Policies
 }
 
-// weaker reports whether the earlier content d may allow requests that the newest content denies.
+// weaker reports whether the receiver, an earlier content, may allow requests that the newest content denies.
 func (d *decoded) weaker(newest *decoded) bool {
-	want, guards := protectionOf(newest)
-	have, had := protectionOf(d)
+	want, guards := accessHashAndPolicies(newest)
+	have, had := accessHashAndPolicies(d)
 	lost := func(a record.Attached) bool {
 		return a.Enforces() && !slices.ContainsFunc(had, func(b record.Attached) bool {
 			return b.Enforces() && sameAccessPolicy(&a, &b)
@@ -168,8 +170,8 @@ func ofKind(keys []record.Key, kind record.Kind) []record.Key {
 	return filter(keys, func(k record.Key) bool { return k.Kind == kind })
 }
 
-// countCredentials adds more to the use count of each encrypted credential among refs, and marks the credential as
-// dirty.
+// countCredentials adjusts the use count of each secret record among refs by the given amount, which may be 0, and
+// marks the secret as dirty.
 func (g *gateway) countCredentials(refs []record.Key, more int) {
 	for _, k := range refs {
 		if k.Kind != record.KindSecret {

@@ -14,12 +14,12 @@ import (
 )
 
 // With HTTP/3, an HTTPS port has a second Envoy listener, whose filter chains use the same RouteConfigurations. This
-// QUIC listener has the same name as a UDP listener on that port would have. One may replace the other, and Envoy would
-// reject a second name for the same address.
+// QUIC listener has the same name as a UDP listener on that port would have. The two must share a name because one may
+// replace the other, and Envoy rejects a listener with a new name on an address that is in use.
 
 // http3UpTo is the largest number of HTTPS listeners on a port for which ListenerSets get HTTP/3. The limit exists
-// because a QUIC chain must inline its connection manager (see envoy.DiscoveredChain for the cost). Above the limit,
-// the first listeners keep their QUIC chains and connections, but no longer advertise HTTP/3.
+// because each QUIC filter chain must inline its connection manager (see envoy.DiscoveredChain for the cost). Above the
+// limit, that many ListenerSet listeners keep their QUIC chains and connections, but no longer advertise HTTP/3.
 const http3UpTo = 200
 
 const reasonTooManyListeners = "TooManyListeners"
@@ -39,8 +39,8 @@ type http3Support struct {
 	reason, message             string // why the remaining listeners lack HTTP/3
 }
 
-// http3 returns the HTTP/3 settings, or nil if the fleet does not use HTTP/3.
-func (g *gateway) http3() *record.HTTP3 {
+// http3Settings returns the HTTP/3 settings, or nil if the fleet does not use HTTP/3.
+func (g *gateway) http3Settings() *record.HTTP3 {
 	if i := g.record.Infrastructure; i != nil && i.Edge != nil {
 		return i.Edge.HTTP3
 	}
@@ -49,7 +49,7 @@ func (g *gateway) http3() *record.HTTP3 {
 
 // decideHTTP3 decides which listeners of a port get HTTP/3. The listeners must already be validated.
 func (g *gateway) decideHTTP3(p *port) http3Support {
-	if g.http3() == nil || p.udp {
+	if g.http3Settings() == nil || p.udp {
 		return http3Support{}
 	}
 	udp := g.ports[p.name+udpSuffix]
@@ -89,7 +89,7 @@ func (g *gateway) http3AllowedBySettings(c *clients) http3Support {
 	case edge.ProxyProtocol != envoy.ProxyProtocolNone:
 		return http3Support{reason: "BehindProxy",
 			message: "the fleet has proxyProtocol, and QUIC cannot carry the address of a client that way"}
-	case edge.TrustedHops > 0 && !g.http3().BypassProxies:
+	case edge.TrustedHops > 0 && !g.http3Settings().BypassProxies:
 		return http3Support{reason: "BehindProxy",
 			message: "the fleet has numTrustedHops, and QUIC clients would bypass these proxies; " +
 				"use trustedCIDRs, or set http3.bypassProxies"}
@@ -105,7 +105,7 @@ func (l *listener) hasHTTP3() bool {
 
 // yieldToHTTP3 refuses a ListenerSet's UDP listener on a port where the Gateway itself asks for HTTP/3.
 func (g *gateway) yieldToHTTP3(s *State, l *listener) {
-	if g.http3() == nil || l.set == nil || l.Protocol != protocolUDP ||
+	if g.http3Settings() == nil || l.set == nil || l.Protocol != protocolUDP ||
 		!g.http3AllowedBySettings(s.clientsOf(g, l.Port)).forGateway {
 		return
 	}
@@ -127,20 +127,21 @@ func (g *gateway) tcpPort(p *port) *port {
 	return p
 }
 
-// updateHTTP3 decides on HTTP/3 for the ports that an update touched. It returns false if the decision changes for
-// listeners that were already served, because their routes and statuses reflect the old decision.
+// updateHTTP3 decides on HTTP/3 for the ports that an incremental update touched. It returns false if the decision
+// changes for listeners that were already served. The incremental update is then not enough, because their routes and
+// statuses reflect the old decision.
 func (u *listenerUpdate) updateHTTP3() bool {
-	if u.g.http3() == nil {
+	if u.g.http3Settings() == nil {
 		return true
 	}
 	ok := true
-	for touched := range u.ports {
+	for touched := range u.portsBefore {
 		p := u.g.tcpPort(touched)
 		if p == nil {
 			continue
 		}
 		served := p.servedByProtocol[protocolHTTPS] > 0
-		if before, known := u.ports[p]; known {
+		if before, known := u.portsBefore[p]; known {
 			served = slices.Contains(before.protocols, protocolHTTPS)
 		}
 		next := u.g.decideHTTP3(p)
@@ -155,7 +156,7 @@ func (g *gateway) altSvc(l *listener) []byte {
 	if !l.hasHTTP3() {
 		return nil
 	}
-	return envoy.AdvertiseHTTP3(cmp.Or(g.http3().Advertised[l.Port], l.Port))
+	return envoy.AdvertiseHTTP3(cmp.Or(g.http3Settings().Advertised[l.Port], l.Port))
 }
 
 // gatewayQUICChains returns the QUIC chains of the Gateway's own listeners on a port, for each form of the Envoy
@@ -169,31 +170,33 @@ func (g *gateway) gatewayQUICChains(p *port, own []*listener) map[resource.Type]
 		b := block{index: g.index, parts: g.parts[0], uses: g.sharedDependencies(p)}
 		for _, l := range filter(own, (*listener).hasHTTP3) {
 			b.uses = append(b.uses, l.secretNames()...)
-			_ = g.addInlineChains(&b, l, t, overQUIC) // check has already built equivalent chains.
+			// This cannot fail: equivalent chains were built when the listener was validated.
+			_ = g.addInlineChains(&b, l, t, overQUIC)
 		}
 		out[t] = b
 	}
 	return out
 }
 
-// serveQUIC puts the QUIC chains of a ListenerSet's listener into its port.
-func (g *gateway) serveQUIC(l *listener) {
+// updateQUICChains adds the QUIC chains of a ListenerSet's listener to its port if the listener has HTTP/3, and removes
+// them otherwise.
+func (g *gateway) updateQUICChains(l *listener) {
 	if l.hasHTTP3() {
-		g.putQUIC(l)
+		g.addQUICChains(l)
 	} else {
-		l.port.quic.remove(l.id) // keepFirstQUIC rebuilds the chains if the listener is within the limit.
+		l.port.quicChains.remove(l.id) // limitQUICChains rebuilds the chains if the listener is within the limit.
 	}
 }
 
-func (g *gateway) putQUIC(l *listener) {
+func (g *gateway) addQUICChains(l *listener) {
 	b := block{index: l.block.index, parts: l.block.parts}
 	_ = g.addInlineChains(&b, l, resource.Listener, overQUIC) // cannot fail; see gatewayQUICChains
-	l.port.quic.put(l.id, b)
+	l.port.quicChains.put(l.id, b)
 }
 
-// keepFirstQUIC handles a port with too many HTTPS listeners. It keeps QUIC chains for the first http3UpTo listeners,
+// limitQUICChains handles a port with too many HTTPS listeners. It keeps QUIC chains for the first http3UpTo listeners,
 // and removes the rest.
-func (g *gateway) keepFirstQUIC(p *port) {
+func (g *gateway) limitQUICChains(p *port) {
 	missing := map[string]*listener{}
 	for l := range g.all() {
 		if len(missing) == g.http3UpTo {
@@ -203,22 +206,22 @@ func (g *gateway) keepFirstQUIC(p *port) {
 			missing[l.id] = l
 		}
 	}
-	for _, b := range p.quic.buckets {
+	for _, b := range p.quicChains.buckets {
 		for id := range b.blocks {
 			if missing[id] == nil {
-				p.quic.remove(id)
+				p.quicChains.remove(id)
 			}
 			delete(missing, id)
 		}
 	}
 	for _, l := range missing {
-		g.putQUIC(l)
+		g.addQUICChains(l)
 	}
 }
 
 // flushQUIC updates the QUIC listener of a TCP port, which may be nil.
 func (g *gateway) flushQUIC(p *port) {
-	if p == nil || g.http3() == nil {
+	if p == nil || g.http3Settings() == nil {
 		return
 	}
 	name := p.name + udpSuffix
@@ -229,24 +232,24 @@ func (g *gateway) flushQUIC(p *port) {
 		g.withdraw(t, name)
 	}
 	if p.http3.reason == reasonTooManyListeners {
-		g.keepFirstQUIC(p)
+		g.limitQUICChains(p)
 	}
 	if !p.hasQUIC() {
 		return
 	}
 	head, tail, err := envoy.AroundChains(envoy.QUICListener(name, g.config.ListenAddress, p.number))
-	if err == nil { // check has already built the TCP listener with the same address.
-		g.offerSocket(name, head, &p.quic, tail)
+	if err == nil { // An error is not expected: a TCP listener with the same address was built during validation.
+		g.offerEnvoyListener(name, head, &p.quicChains, tail)
 	}
 }
 
 // hasQUIC reports whether a port has QUIC chains.
 func (p *port) hasQUIC() bool {
-	return p.quic.own[resource.Listener].chains > 0 || len(p.quic.buckets) > 0
+	return p.quicChains.own[resource.Listener].numChains > 0 || len(p.quicChains.buckets) > 0
 }
 
-// withHTTP3 adds the UDP ports for HTTP/3. Like other ports, they exist even while their listeners wait for a
-// certificate.
+// withHTTP3 returns the Infrastructure with the UDP ports for HTTP/3 added. Like other ports, they are listed even
+// while their listeners wait for a certificate.
 func (g *gateway) withHTTP3(out Infrastructure) Infrastructure {
 	for _, tcp := range out.Ports {
 		p, udp := g.ports[portName(g.fleet, tcp.Number)], Port{Number: tcp.Number, UDP: true}

@@ -17,7 +17,8 @@ type InEffect struct {
 }
 
 // InEffect returns the content of a record that is served to a fleet, and false if there is none. If fleet is empty, it
-// prefers the fallback content of a fleet that has rejected the content which the other fleets run.
+// returns the content that all fleets share. But if some fleet has rejected that content and runs a fallback, it
+// returns the fallback.
 func (s *State) InEffect(fleet string, k record.Key) (InEffect, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

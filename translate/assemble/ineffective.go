@@ -45,16 +45,16 @@ func gapInL4Route(r *record.Route, entries []record.Attached) *policyGap {
 		message: "the policy has only settings for HTTP requests: target another route"}
 }
 
-// appliesToListenerSets reports whether a policy that targets this owner and section also applies to ListenerSets that
-// may attach to the Gateway.
+// appliesToListenerSets reports whether a policy is inherited by ListenerSets. That is the case if it targets the whole
+// Gateway (owner is nil and section is empty), and the Gateway allows ListenerSets to attach.
 func (g *gateway) appliesToListenerSets(owner *listenerSet, section string) bool {
 	sets := g.record.AllowedListeners
 	return owner == nil && section == "" && sets != nil && sets.From != string(gatewayv1.NamespacesFromNone)
 }
 
 // gapInProtocols returns why a policy has no effect on the listeners that it targets, or nil if it affects at least
-// one. An address list that an east-west listener ignores is always reported, because the policy's author may rely on
-// it.
+// one. If the policy restricts client addresses and targets an east-west listener, which ignores that restriction, it
+// always returns a reason, because the policy's author may rely on the restriction.
 func (g *gateway) gapInProtocols(owner *listenerSet, a record.Attached) (idle *policyGap) {
 	acts := g.appliesToListenerSets(owner, a.Section)
 	for _, l := range g.of(owner) {

@@ -35,9 +35,9 @@ func inheritedSettingsOf(traffic []*record.Attached) (out inheritance) {
 	return out
 }
 
-// inherit returns a marshalled Route with the settings that it inherits from its listener. A GRPCRoute that turns
-// gRPC-Web off still matches gRPC-Web requests. Otherwise they could reach its backend through a less specific route,
-// and bypass its AccessPolicy.
+// inherit returns a marshalled Route with the settings that it inherits from its listener. If the listener's policies
+// configure gRPC-Web, a GRPCRoute matches gRPC-Web requests even if the route turns gRPC-Web off. Otherwise these
+// requests could reach the route's backend through a less specific route, and bypass the route's AccessPolicy.
 func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
 	if g == nil {
 		return b
@@ -53,7 +53,7 @@ func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
 	switch {
 	case removes && g.policies.hasHeaderPlan:
 		if headerplan.PostponeRemovals(&route, g.checks) != nil {
-			return b // The removals stay where they are. Envoy rejects such a route anyway.
+			return b // Leave the route unchanged. Envoy rejects a route that causes this error anyway.
 		}
 	case removes && g.reroutes:
 		envoy.SpareHeaders(&route, g.filters)

@@ -12,8 +12,9 @@ import (
 )
 
 // Some settings do not work in combination with other settings. The settings may come from a route, its backends, its
-// listener or its Gateway, so only assembly sees them together. The notice goes to the route's status, because one
-// route must not affect the status of a policy that many routes share.
+// listener or its Gateway, so only this package sees them together. It reports each such combination as a notice in the
+// route's status rather than the policy's, because one route must not affect the status of a policy that many routes
+// share.
 
 // routeOnGateway is a route with its backends, as attached to one Gateway.
 type routeOnGateway struct {
@@ -25,10 +26,10 @@ type routeOnGateway struct {
 // routeBackend is a backend that a route refers to.
 type routeBackend struct {
 	*record.Backend
-	key           record.Key
-	hashedBy      *record.Object                  // the policy that sets hash-based load balancing, or nil
-	hashKey       *routev3.RouteAction_HashPolicy // the key that is hashed
-	outlierPolicy *record.Object                  // the policy that sets outlier detection, or nil
+	key                 record.Key
+	hashBalancingPolicy *record.Object                  // the policy that sets hash-based load balancing, or nil
+	hashKey             *routev3.RouteAction_HashPolicy // the part of a request that is hashed to choose an endpoint
+	outlierPolicy       *record.Object                  // the policy that sets outlier detection, or nil
 }
 
 // meetingOf combines a route, the backends among refs, and the route's attachment to a Gateway.
@@ -42,7 +43,8 @@ func (s *State) meetingOf(r *record.Route, refs []record.Key, a *attachment) rou
 	return m
 }
 
-// limitedSettings returns a notice for each setting in an HTTPRoute or GRPCRoute rule that another setting limits.
+// limitedSettings returns a notice for each setting of an HTTPRoute or GRPCRoute rule that lacks its full effect
+// because of another setting.
 func (m routeOnGateway) limitedSettings() (out []record.Problem) {
 	concerned := m.mayHaveLimitedSettings()
 	hasCORS := func(match record.Match) bool { return bytes.Contains(match.Bytes, []byte(envoy.CORSFilter)) }
@@ -58,7 +60,7 @@ func (g *gateway) routeBackend(k record.Key, b *record.Backend) routeBackend {
 	out := routeBackend{Backend: b, key: k}
 	for _, c := range g.chosenSettings(k, b, false) {
 		if c.Field == record.FieldLoadBalancing && envoy.Hashes(c.Cluster) {
-			out.hashedBy, out.hashKey = new(c.policy), envoy.HashKey(c.Cluster)
+			out.hashBalancingPolicy, out.hashKey = new(c.policy), envoy.HashKey(c.Cluster)
 		}
 		if c.Field == record.FieldOutliers && len(c.Cluster) > 0 {
 			out.outlierPolicy = new(c.policy)
@@ -67,13 +69,14 @@ func (g *gateway) routeBackend(k record.Key, b *record.Backend) routeBackend {
 	return out
 }
 
-// mayHaveLimitedSettings reports whether the route has a policy or a backend that requires examining its rules.
+// mayHaveLimitedSettings is a quick check for whether the route has any policy or backend that can lead to a notice. If
+// it has none, most of its Envoy routes need not be unmarshalled.
 func (m routeOnGateway) mayHaveLimitedSettings() bool {
 	upgrades := func(a record.Attached) bool { return hasField(a, "upgrades") }
 	return slices.ContainsFunc(m.route.Policies, upgrades) ||
 		slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(nil) }) ||
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
-			return b.hashedBy != nil && len(m.backends) > 1 || b.Import != nil && len(m.gateway.record.Policies) > 0 ||
+			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil && len(m.gateway.record.Policies) > 0 ||
 				b.usesClusterIP() || b.outlierPolicy != nil && b.WebSockets
 		})
 }
@@ -169,8 +172,9 @@ func (m routeOnGateway) upgradeNotices(rule int, action *routev3.RouteAction,
 	return out
 }
 
-// outlierNotices returns a notice for each backend that has outlier detection and is known to get upgraded connections.
-// Envoy mistakes the end of an upgraded connection for a connection failure, and can only count both or neither.
+// outlierNotices returns a notice for each backend that has outlier detection and is known to get upgraded connections,
+// such as WebSockets. Envoy counts the normal end of an upgraded connection as a connection failure, and cannot be told
+// to count only real failures.
 func (m routeOnGateway) outlierNotices(rule int, action *routev3.RouteAction) (out []record.Problem) {
 	upgrades := slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
 	for _, b := range m.backendsNamed(envoy.Destinations(action)) {

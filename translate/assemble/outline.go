@@ -42,9 +42,10 @@ func (s *State) Bindings(route record.Key) (out []Binding) {
 	return out
 }
 
-// Hostnames yields the hostnames of all Gateways, including the hostnames of their ListenerSets, and of all routes that
-// name a managed or a missing Gateway. "" stands for any hostname. For a route, it yields the hostnames on which the
-// route is served, or else the hostnames in its spec. The loop body must not call methods of the State.
+// Hostnames yields the hostnames of all Gateways, including the hostnames of their ListenerSets. It also yields the
+// hostnames of each route with a parent that Fleetgate manages or that does not exist. These are the hostnames on which
+// the route is served or, if it is not served, the hostnames in its spec. "" stands for any hostname. The loop body
+// must not call methods of the State.
 func (s *State) Hostnames() iter.Seq2[record.Key, string] {
 	return func(yield func(record.Key, string) bool) {
 		var hosts []string
@@ -122,8 +123,8 @@ func (s *State) RouteCount() int {
 	return len(s.routes)
 }
 
-// RoutesTo returns the first route that refers to a backend, and the number of routes that do. n is 0 if no managed
-// Gateway uses the backend.
+// RoutesTo returns the number of routes that refer to a backend, and the first of them in key order. The number is 0 if
+// no managed Gateway uses the backend.
 func (s *State) RoutesTo(backend record.Key) (first record.Key, n int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

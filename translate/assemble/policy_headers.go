@@ -17,13 +17,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy that never receives its header fails silently: all clients share one rate limit bucket, or reach random
-// endpoints. To find these policies, this file follows the headers of a request through the checks of its Envoy route.
+// A policy that reads a request header fails silently if the header never arrives: all clients share one rate limit
+// bucket, or are sent to random endpoints. To find such policies, this file simulates how each check of an Envoy route
+// changes the headers of a request.
 
-// headerProblem is a problem with a header that does not reach the policy that reads it as intended.
+// headerProblem reports that a policy does not receive a header that it reads, or receives the client's value instead
+// of a verified one.
 type headerProblem struct {
 	record.Problem
-	disabledPolicy record.Object // the policy that never receives the header; zero if it still has an effect
+	ineffectivePolicy record.Object // the policy that never receives the header; zero if it still has an effect
 }
 
 func problemsOf(all []headerProblem) (out []record.Problem) {
@@ -33,9 +35,10 @@ func problemsOf(all []headerProblem) (out []record.Problem) {
 	return out
 }
 
-// gapInHeaders returns the gap of a policy that never receives one of its headers, or nil if it receives them all.
-func gapInHeaders(policy record.Object, all []headerProblem) *policyGap {
-	at := slices.IndexFunc(all, func(l headerProblem) bool { return l.disabledPolicy == policy })
+// missingHeaderGap returns why a policy is not enforced if the problems show that one of its headers never arrives, and
+// nil otherwise.
+func missingHeaderGap(policy record.Object, all []headerProblem) *policyGap {
+	at := slices.IndexFunc(all, func(l headerProblem) bool { return l.ineffectivePolicy == policy })
 	if at < 0 {
 		return nil
 	}
@@ -45,21 +48,22 @@ func gapInHeaders(policy record.Object, all []headerProblem) *policyGap {
 // headerState records what has happened to the headers of a request so far.
 type headerState struct {
 	edge envoy.Edge
-	// anyMayBeSet means that an ExternalAuth filter has run that may have set any header.
-	anyMayBeSet bool
-	changed     map[string]headerChange
-	trustedBy   map[string]string // by header: the policy field that trusted the client's value
-	// withheldBy maps a header to the policy in Report mode whose authentication would set it if it were enforced.
-	withheldBy map[string]string
+	// anyHeaderMayBeSet means that an ExternalAuth filter has run that may have set any header.
+	anyHeaderMayBeSet bool
+	changed           map[string]headerChange
+	// by header: the policy field that has relied on the value that the client sent
+	clientValueTrustedBy map[string]string
+	// wouldBeSetBy maps a header to the policy in Report mode that would set the header if the policy were enforced.
+	wouldBeSetBy map[string]string
 }
 
 type headerChange struct {
-	whyRemoved  string // why the header was removed; empty if it was set
-	conditional bool   // the header is removed from only some requests
+	whyRemoved           string // why the header was removed; empty if it was set
+	removedOnlySometimes bool   // the header is removed from only some requests
 }
 
 func (t *headerState) clone() *headerState {
-	return &headerState{t.edge, t.anyMayBeSet, maps.Clone(t.changed), maps.Clone(t.trustedBy), maps.Clone(t.withheldBy)}
+	return &headerState{t.edge, t.anyHeaderMayBeSet, maps.Clone(t.changed), maps.Clone(t.clientValueTrustedBy), maps.Clone(t.wouldBeSetBy)}
 }
 
 func (t *headerState) recordChange(why string, names ...string) {
@@ -68,21 +72,22 @@ func (t *headerState) recordChange(why string, names ...string) {
 	}
 }
 
-// checkRead returns a problem if a field of a policy does not receive its header.
+// checkRead simulates that a policy field reads a header. It returns a problem if the header has been removed by then,
+// and records if the field gets the client's own value.
 func (t *headerState) checkRead(rule int, policy record.Object, field, header string) []headerProblem {
 	reader := fmt.Sprintf("%s of %s %s", field, policy.Kind, policy.Name)
 	c, known := t.changed[strings.ToLower(header)]
-	if !known && !t.anyMayBeSet {
+	if !known && !t.anyHeaderMayBeSet {
 		c.whyRemoved = t.edge.WhyDropped(header, false)
 		if c.whyRemoved == "" {
-			t.trustedBy[header] = reader
+			t.clientValueTrustedBy[header] = reader
 		}
 	}
 	if c.whyRemoved == "" {
 		return nil
 	}
 	reaches, by := "never reaches", policy
-	if c.conditional {
+	if c.removedOnlySometimes {
 		reaches, by = "does not always reach", record.Object{}
 	}
 	p := headerDroppedProblem(rule, fmt.Sprintf("header %q %s %s, because %s", header, reaches, reader, c.whyRemoved))
@@ -90,9 +95,10 @@ func (t *headerState) checkRead(rule int, policy record.Object, field, header st
 	return []headerProblem{{p, by}}
 }
 
-// applyOwnerChecks follows the request through the checks of one owner, and returns their problems. It is a problem if
-// a check sets a header after a check of an earlier owner has trusted the client's value. That problem does not count
-// against the earlier check, because a tenant must not be able to change the status of the Gateway's policy.
+// applyOwnerChecks simulates the checks of one owner, such as a listener or a rule, and returns their problems. It is a
+// problem if a check sets a header whose client-supplied value an earlier owner's check has already trusted. That
+// problem is reported for the later owner only, because a tenant must not be able to change the status of the Gateway's
+// policy.
 func (t *headerState) applyOwnerChecks(rule int, o ownerChecks) (out []headerProblem) {
 	t.recordChange("it is removed where a check of another rule or listener sets it: name another header",
 		o.stripHeaders...)
@@ -100,14 +106,14 @@ func (t *headerState) applyOwnerChecks(rule int, o ownerChecks) (out []headerPro
 		for _, h := range c.IdentityHeaders() {
 			late := c.Name + " sets it only afterwards: "
 			here, together := "name another header", "give both the same target"
-			if c.KeepsClientValue { // Filters always follow policies.
+			if c.KeepsClientValue { // The check is a filter, and filters always run after policies.
 				here = "ask its server with authentication.forward of the same policy instead"
 				together = here
 			}
 			if slices.Contains(o.stripHeaders, h) {
 				t.recordChange(late+here, h)
 			}
-			if reader := t.trustedBy[h]; reader != "" {
+			if reader := t.clientValueTrustedBy[h]; reader != "" {
 				out = append(out, clientHeaderProblem(rule, h, reader, late+together))
 			}
 		}
@@ -125,8 +131,8 @@ func clientHeaderProblem(rule int, header, reader, why string) headerProblem {
 	return headerProblem{Problem: p}
 }
 
-// applyCheck follows the request through a check, and returns the check's problems. It skips the headers that an
-// ExternalAuth filter reads, because droppedHeaders reports them if the Gateway drops them.
+// applyCheck simulates one check on the request's headers, and returns the check's problems. It ignores the headers
+// that an ExternalAuth filter reads, because droppedHeaders already reports those that the Gateway drops.
 func (t *headerState) applyCheck(rule int, c headerplan.Check) (out []headerProblem) {
 	for _, r := range c.Reads {
 		if r.Field == headerplan.FieldExternalAuth {
@@ -134,22 +140,23 @@ func (t *headerState) applyCheck(rule int, c headerplan.Check) (out []headerProb
 		}
 		lost := t.checkRead(rule, c.Policy, r.Field, r.Header)
 		if !c.Trusts(r) {
-			delete(t.trustedBy, r.Header)
-			// Authentication still requires credentials, which the client may send in another place.
+			delete(t.clientValueTrustedBy, r.Header)
+			// The policy stays effective: it still requires credentials, which the client may send in another part of
+			// the request.
 			for i := range lost {
-				lost[i].disabledPolicy = record.Object{}
+				lost[i].ineffectivePolicy = record.Object{}
 			}
 		}
 		out = append(out, lost...)
 		_, changed := t.changed[r.Header]
-		if reader, by := t.trustedBy[r.Header], t.withheldBy[r.Header]; reader != "" && by != "" && !changed &&
+		if reader, by := t.clientValueTrustedBy[r.Header], t.wouldBeSetBy[r.Header]; reader != "" && by != "" && !changed &&
 			!c.ReportOnly {
 			out = append(out, clientHeaderProblem(rule, r.Header, reader,
 				by+" only reports, and sets no header: enforce both, or let both report"))
 		}
 	}
 	for _, name := range c.WouldSet {
-		t.withheldBy[name] = c.Name
+		t.wouldBeSetBy[name] = c.Name
 	}
 	for _, name := range c.Removes {
 		if t.changed[name].whyRemoved == "" || !c.Skippable {
@@ -159,7 +166,7 @@ func (t *headerState) applyCheck(rule int, c headerplan.Check) (out []headerProb
 	}
 	t.recordChange("", c.Sets...)
 	if c.SetsAnyHeader {
-		t.anyMayBeSet = true
+		t.anyHeaderMayBeSet = true
 		clear(t.changed)
 	}
 	return out
@@ -168,8 +175,8 @@ func (t *headerState) applyCheck(rule int, c headerplan.Check) (out []headerProb
 // simulateHeaders returns the header state of a request that has passed the listener's filters, and the problems of the
 // listener's policies. g may be nil.
 func (g *listenerFilters) simulateHeaders(edge envoy.Edge) (t *headerState, problems []headerProblem) {
-	t = &headerState{edge: edge, changed: map[string]headerChange{}, trustedBy: map[string]string{},
-		withheldBy: map[string]string{}}
+	t = &headerState{edge: edge, changed: map[string]headerChange{}, clientValueTrustedBy: map[string]string{},
+		wouldBeSetBy: map[string]string{}}
 	if edge.SetForwarded { // The policies of routes receive these headers, but the listener's policies do not.
 		defer t.recordChange("", "x-real-ip", "x-forwarded-host", "x-forwarded-port", "x-forwarded-scheme", "x-scheme")
 	}
@@ -188,30 +195,30 @@ func (g *listenerFilters) headersOfPolicies(edge envoy.Edge) []headerProblem {
 	return problems
 }
 
-// gapInRouteHeaders returns why a route's policy never receives one of its headers on a Gateway, or nil if it receives
-// them all.
-func (s *State) gapInRouteHeaders(g *gateway, policy record.Object, route record.Key, l live) *policyGap {
+// missingRouteHeaderGap returns why a route's policy is not enforced on a Gateway if a header that the policy reads
+// never arrives, and nil otherwise.
+func (s *State) missingRouteHeaderGap(g *gateway, policy record.Object, route record.Key, l live) *policyGap {
 	a := s.routes[route].attachments.to(g.key)
 	if a == nil ||
 		policy.Kind == record.AccessPolicy && !slices.ContainsFunc(entriesForPolicy(l.decoded, policy), readsHeaders) {
 		return nil
 	}
 	m := s.meetingOf(l.route(), l.Refs, a)
-	hashes := func(b routeBackend) bool { return b.hashKey.GetHeader() != nil && *b.hashedBy == policy }
+	hashes := func(b routeBackend) bool { return b.hashKey.GetHeader() != nil && *b.hashBalancingPolicy == policy }
 	if policy.Kind != record.AccessPolicy && !slices.ContainsFunc(m.backends, hashes) {
 		return nil
 	}
-	return gapInHeaders(policy, m.headersOfPolicies())
+	return missingHeaderGap(policy, m.headersOfPolicies())
 }
 
 func readsHeaders(a record.Attached) bool {
 	return a.Guard != nil && a.Guard.Headers != nil && len(a.Guard.Headers.Reads) > 0
 }
 
-var firstRouteSlot = []byte(envoy.RouteSlot(0))
+var firstRouteSlotName = []byte(envoy.RouteSlot(0))
 
-// headersOfPolicies returns a problem for each header that a rule's AccessPolicies read, or that its backends hash, but
-// that never reaches them.
+// headersOfPolicies returns a problem for each header that is removed before a rule's AccessPolicies read it, or before
+// the rule's backends hash it to choose an endpoint.
 func (m routeOnGateway) headersOfPolicies() (out []headerProblem) {
 	if !m.gateway.applies(format.HeadersOfPolicies) {
 		return nil
@@ -234,13 +241,13 @@ func (m routeOnGateway) headersOfPolicies() (out []headerProblem) {
 	return out
 }
 
-// ruleHeaderProblems returns the header problems of a rule's Envoy routes, without duplicates. If hashes is false, no
-// backend hashes a header, and it examines only the routes that have checks.
+// ruleHeaderProblems returns the header problems of a rule's Envoy routes, without duplicates. hashes says whether any
+// backend hashes a header to choose endpoints. If none does, the Envoy routes without checks are skipped.
 func (m routeOnGateway) ruleHeaderProblems(t *headerState, guard *listenerFilters, rule int,
 	hashes bool) (out []headerProblem) {
 	for _, match := range m.route.Rules[rule].Matches {
 		var route routev3.Route
-		if !hashes && !bytes.Contains(match.Bytes, firstRouteSlot) || proto.Unmarshal(match.Bytes, &route) != nil {
+		if !hashes && !bytes.Contains(match.Bytes, firstRouteSlotName) || proto.Unmarshal(match.Bytes, &route) != nil {
 			continue
 		}
 		for _, p := range m.routeHeaderProblems(t.clone(), guard, rule, &route) {
@@ -259,12 +266,12 @@ func routeHeaderChecks(r *record.Route, rule int, route *routev3.Route) []header
 		switch a := &r.Policies[i]; {
 		case a.Guard == nil || !slices.Contains(a.Rules, rule):
 		case a.Guard.Reports:
-			reporting = append(reporting, headerCheckOf(a))
+			reporting = append(reporting, headerUsageOf(a))
 		default:
-			enforced = append(enforced, headerCheckOf(a))
+			enforced = append(enforced, headerUsageOf(a))
 		}
 	}
-	out := append(reporting, headerplan.Order(enforced, func(c headerplan.Check) headerplan.Check { return c })...)
+	out := append(reporting, headerplan.SortByHeaderDependencies(enforced, func(c headerplan.Check) headerplan.Check { return c })...)
 	for _, slot := range filterkind.RouteSlots(r, rule, route.TypedPerFilterConfig) {
 		out = append(out, filterkind.CheckInSlot(slot))
 	}
@@ -288,7 +295,7 @@ func (m routeOnGateway) routeHeaderProblems(t *headerState, guard *listenerFilte
 		removed, set := envoy.RequestChanges(route, b.Name)
 		last.recordChange("a RequestHeaderModifier removes it first: keep the header, or name another", removed...)
 		last.recordChange("", set...)
-		out = append(out, last.checkRead(rule, *b.hashedBy, record.FieldLoadBalancing, b.hashKey.GetHeader().HeaderName)...)
+		out = append(out, last.checkRead(rule, *b.hashBalancingPolicy, record.FieldLoadBalancing, b.hashKey.GetHeader().HeaderName)...)
 	}
 	return out
 }

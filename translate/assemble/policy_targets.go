@@ -12,9 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The status of an AccessPolicy or a TrafficPolicy has an entry for each Gateway that serves one of the policy's
-// targets, or a rule that names the policy. This file finds these Gateways. enforced.go decides whether they enforce
-// the policy.
+// The status of an AccessPolicy or a TrafficPolicy has one entry for each Gateway that serves either a target of the
+// policy or a route rule that names the policy. This file finds these Gateways. enforced.go decides whether they
+// enforce the policy.
 
 // ReasonNotServed is the condition reason of a policy that is valid, but applies to nothing that a managed Gateway
 // serves.
@@ -22,8 +22,8 @@ const ReasonNotServed = "NotServed"
 
 const conditionProgrammed = string(gatewayv1.GatewayConditionProgrammed)
 
-// UnservedPolicy is the entry in the status of a policy without ancestors. Without it, the author of a policy with a
-// mistyped target would see no status at all.
+// UnservedPolicy is the only status entry of a policy that no Gateway serves. Without this entry, the author of a
+// policy with a mistyped target would see no status at all.
 type UnservedPolicy struct {
 	Ref        gatewayv1.ParentReference // the policy's first target, or else the policy itself
 	Controller string
@@ -31,13 +31,15 @@ type UnservedPolicy struct {
 	Problems   []record.Problem // the problems that Conditions summarizes, with their codes and causes
 }
 
-// policyUse is a record that a policy applies to, or is meant to apply to.
+// policyUse identifies the record of an object, such as a route or a backend, that a policy applies to or is meant to
+// apply to.
 type policyUse struct {
 	key    record.Key
-	target *record.Target // nil if the record lists the policy without being its target
+	target *record.Target // nil if the policy does not target the object, but the object's record lists the policy
 }
 
-// keyOfTarget returns the key of a target's record. For a backend, it returns the same key as targetOf.
+// keyOfTarget returns the record key of the object that a policy targets. For a backend, that is the key that stands
+// for all backends of the object: see backendTargetKey.
 func keyOfTarget(policy record.Key, t record.Target) record.Key {
 	k := record.Key{Cluster: policy.Cluster, Namespace: policy.Namespace, Name: t.Name}
 	switch {
@@ -73,7 +75,8 @@ func (s *State) markPolicies(of set, w *work) {
 	if len(s.policies) == 0 {
 		return
 	}
-	// The set may be w.status itself. That is safe: the keys added here are policies, which have no policies.
+	// The loop may be iterating over w.status while it adds to it. That is safe: the added keys belong to policies, and
+	// visiting a policy adds nothing.
 	for k := range of {
 		s.markPoliciesOf(k, w)
 	}
@@ -83,7 +86,7 @@ func (s *State) markPolicies(of set, w *work) {
 func (s *State) markPoliciesOf(k record.Key, w *work) {
 	target := k
 	if k.Kind == record.KindBackend {
-		target = targetOf(k)
+		target = backendTargetKey(k)
 	}
 	s.markReferrers(s.targeting[target], w)
 	if e := s.entries[k]; e != nil {
@@ -118,7 +121,8 @@ func (s *State) usesOf(k record.Key, p *record.Policy) (out []policyUse) {
 	return out
 }
 
-// listsPolicy reports whether the newest content or a served content of a route lists any version of a policy.
+// listsPolicy reports whether the route's newest version, or any version of the route that is being served, lists a
+// policy. The policy's own version is ignored.
 func (r *routeState) listsPolicy(policy record.Object) bool {
 	if r == nil {
 		return false
@@ -130,7 +134,8 @@ func (r *routeState) listsPolicy(policy record.Object) bool {
 	return found
 }
 
-// entriesForPolicy returns the entries that a record's content has for any version of a policy.
+// entriesForPolicy returns the entries in a decoded record's list of attached policies that refer to the given policy,
+// whatever version they name.
 func entriesForPolicy(d *decoded, policy record.Object) []record.Attached {
 	if d == nil || d.err != nil {
 		return nil
@@ -176,8 +181,8 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(on), record.Key.Compare) {
 		g := s.fleets[key].gateway
-		here := withGatewayProblems(p, on[key], served)
-		here.Problems = append(here.Problems, s.withheldSettings(s.fleets[key], p.Object, on[key])...)
+		here := withProblemsForGateway(p, on[key], served)
+		here.Problems = append(here.Problems, s.withheldSettingProblems(s.fleets[key], p.Object, on[key])...)
 		here.Problems = append(here.Problems, s.unverifiedNotices(g, p.Object, on[key])...)
 		a := PolicyAncestor{Gateway: key, Controller: g.class.ControllerName, Conditions: policyConditions(here),
 			Problems: here.Problems}
@@ -196,9 +201,9 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 	return nil, s.unserved(p, len(all) > 0)
 }
 
-// withGatewayProblems returns a copy of a policy with only the problems that concern one Gateway: the problems of its
-// spec, of its targets on that Gateway, and of the targets that no Gateway serves.
-func withGatewayProblems(p *record.Policy, uses []policyUse, served map[*record.Target]bool) *record.Policy {
+// withProblemsForGateway returns a copy of a policy that keeps only the problems to report for one Gateway: those of
+// the policy's spec, of its targets on that Gateway (uses), and of its targets that no Gateway serves.
+func withProblemsForGateway(p *record.Policy, uses []policyUse, served map[*record.Target]bool) *record.Policy {
 	out := *p
 	out.Problems = filter(p.Problems, func(q record.Problem) bool {
 		return !slices.ContainsFunc(p.Targets, func(t record.Target) bool {
@@ -226,7 +231,7 @@ func withGatewayProblems(p *record.Policy, uses []policyUse, served map[*record.
 	return &out
 }
 
-// gapIfNotAccepted returns the gap of a policy that is not accepted, or nil if the policy is accepted.
+// gapIfNotAccepted returns why a policy is not enforced if its problems keep it from being accepted, and nil otherwise.
 func gapIfNotAccepted(p *record.Policy) *policyGap {
 	reason, message, bad := summary(p.Problems, string(gatewayv1.PolicyConditionAccepted))
 	switch {
@@ -269,7 +274,8 @@ func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 			Namespace: new(gatewayv1.Namespace(p.Object.Namespace)), Name: gatewayv1.ObjectName(name)}}
 }
 
-// kindAndName returns the kind and the name of the object behind a record that policies can apply to.
+// kindAndName names the Kubernetes object of a Gateway, ListenerSet, route or backend record for messages, such as
+// "Gateway edge".
 func kindAndName(k record.Key) string {
 	switch k.Kind {
 	case record.KindGateway:

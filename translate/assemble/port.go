@@ -17,28 +17,29 @@ type port struct {
 	udp     bool
 	clients *clients // client certificate validation; nil if there is none
 
-	byHost       map[string][]*listener         // all listeners, by hostname
-	coveredHosts smallset.Index[string, string] // maps a wildcard or "" to the other hostnames that it covers
-	// first is the first eligible listener without a conflict. It decides the protocol of the port.
+	byHost map[string][]*listener // all listeners, by hostname
+	// maps a wildcard, or "" for any host, to the more specific listener hostnames that it covers
+	coveredHosts smallset.Index[string, string]
+	// first is the listener with the highest precedence among those that are eligible and have no conflict. It decides
+	// the port's protocol, unless a protocol family has been elected.
 	first *listener
-	// elected is the protocol family that has won the port: see election.go. If it is empty, the first listener
-	// decides.
-	elected       string
-	protocolUsage protocolCounts
-	unserved      map[*listener]struct{} // listeners that may hold a hostname, but are not served
-	// The next five fields count listeners. numWrongProtocol counts the listeners whose protocol family is not the
-	// elected one.
+	// electedProtocolFamily is the protocol family that was chosen for the port among its listeners' conflicting
+	// families: see election.go. If it is empty, the listener in the field first decides.
+	electedProtocolFamily string
+	protocolUsage         protocolCounts
+	unservedListeners     map[*listener]struct{} // listeners that are not served, but may still reserve their hostname
+	// numWrongProtocol counts the listeners whose protocol family is not the elected one.
 	numWrongProtocol int
-	kinds            map[string]int // eligible listeners, by protocol family
-	servedByProtocol map[string]int // served listeners, by protocol
+	kinds            map[string]int // number of eligible listeners, by protocol family
+	servedByProtocol map[string]int // number of served listeners, by protocol
 	forwarding       int
-	guarded          int // plaintext listeners with filters or policies of their own
+	guarded          int // number of plaintext listeners with filters or policies of their own
 
-	shared    []*config // RouteConfigurations of the plaintext listeners
-	directory directory
-	chains    portChains
-	quic      portChains // chains of the listeners that have HTTP/3
-	http3     http3Support
+	shared     []*config // RouteConfigurations of the plaintext listeners
+	directory  hostnameDirectory
+	chains     portChains
+	quicChains portChains // chains of the listeners that have HTTP/3
+	http3      http3Support
 }
 
 func (g *gateway) portOf(s *State, l *listener) *port {
@@ -47,7 +48,7 @@ func (g *gateway) portOf(s *State, l *listener) *port {
 	if p == nil {
 		p = &port{name: name, number: l.Port, udp: l.Protocol == protocolUDP, clients: s.clientsOf(g, l.Port),
 			byHost: map[string][]*listener{}, coveredHosts: smallset.Index[string, string]{}, kinds: map[string]int{},
-			servedByProtocol: map[string]int{}, unserved: map[*listener]struct{}{}, elected: g.elected[name]}
+			servedByProtocol: map[string]int{}, unservedListeners: map[*listener]struct{}{}, electedProtocolFamily: g.elected[name]}
 		p.directory.name = resource.DirectoryName(name)
 		g.ports[name] = p
 	}
@@ -66,7 +67,7 @@ func (p *port) addListener(l *listener) {
 		p.first = l
 	}
 	if !l.served() && l.holdsHostname() {
-		p.unserved[l] = struct{}{}
+		p.unservedListeners[l] = struct{}{}
 	}
 	p.adjustCounts(l, 1)
 }
@@ -83,32 +84,32 @@ func (p *port) removeListener(l *listener) {
 	if p.first == l {
 		p.first = nil
 	}
-	delete(p.unserved, l)
+	delete(p.unservedListeners, l)
 	p.adjustCounts(l, -1)
 }
 
-func (p *port) adjustCounts(l *listener, more int) {
-	p.protocolUsage.count(l, more)
+func (p *port) adjustCounts(l *listener, delta int) {
+	p.protocolUsage.adjustForListener(l, delta)
 	if l.outvoted {
-		p.numWrongProtocol += more
+		p.numWrongProtocol += delta
 	}
 	if l.eligible {
-		tally(p.kinds, l.protocolFamily(), more)
+		tally(p.kinds, l.protocolFamily(), delta)
 	}
 	if l.served() {
-		tally(p.servedByProtocol, l.Protocol, more)
+		tally(p.servedByProtocol, l.Protocol, delta)
 	}
 	if l.forwards() {
-		p.forwarding += more
+		p.forwarding += delta
 	}
 	if l.guard != nil && !l.inherits && l.Protocol == protocolHTTP {
-		p.guarded += more
+		p.guarded += delta
 	}
 }
 
-// tally adds more to the count of k, and deletes the entry if the count becomes zero.
-func tally[K comparable](counts map[K]int, k K, more int) {
-	counts[k] += more
+// tally adjusts the count of a key, and deletes the entry if the count becomes zero.
+func tally[K comparable](counts map[K]int, k K, delta int) {
+	counts[k] += delta
 	if counts[k] == 0 {
 		delete(counts, k)
 	}
@@ -142,9 +143,10 @@ func coveringHostnames(hostname string) iter.Seq[string] {
 	}
 }
 
-// holder returns the listener that holds exactly this hostname: the valid listener, or else the first listener that
-// reserves the hostname. It returns nil if there is none. It ignores a reservation of all hosts, because no less
-// specific listener could take them.
+// holder returns the listener that has exactly this hostname and is valid. Failing that, it returns the invalid
+// listener with the highest precedence that reserves the hostname, or nil. Reserving a hostname keeps its requests from
+// less specific listeners. The empty hostname (any host) has no less specific listener, so its reservations are
+// ignored.
 func (p *port) holder(hostname string) (out *listener) {
 	for _, l := range p.byHost[hostname] {
 		if l.valid() {
@@ -170,8 +172,8 @@ func (p *port) owner(host string) *listener {
 	return nil
 }
 
-// ownedByOther reports whether a host that the served listener l covers belongs to a more specific listener of the same
-// port (listener isolation). The more specific listener need not be served.
+// ownedByOther reports whether a host belongs to a listener on the same port that is more specific than the receiver
+// (listener isolation). The receiver must be served and cover the host. The more specific listener need not be served.
 func (l *listener) ownedByOther(host string) bool {
 	if l.port.coveredHosts[l.hostname].Len() == 0 {
 		return false

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns the problems that a route would have if the content c were served now: the route's own problems, the
-// problems of its backends, and the parents that would not accept it. It does not change the State.
+// Preview returns the problems that a route would have if the given content were served now: the route's own problems,
+// the problems of its backends, and the rejections by its parents. It does not change the State.
 func (s *State) Preview(k record.Key, c record.Content) (problems []string) {
 	d := decode(record.KindRoute, &Content{Content: c})
 	if d.err != nil {
@@ -36,7 +36,7 @@ func (s *State) Preview(k record.Key, c record.Content) (problems []string) {
 	return slices.Compact(problems)
 }
 
-// parentRejections returns the reasons why a route's parents would not accept the content d.
+// parentRejections returns the reasons why a route's parents would not accept the given version of the route.
 func (s *State) parentRejections(k record.Key, d *decoded) (out []string) {
 	for _, p := range d.route().Parents {
 		if parent, ok := parentKey(k.Cluster, p); ok && !s.exists(parent) {

@@ -105,7 +105,7 @@ func TestRangesStayWithinTheBudget(t *testing.T) {
 			total += n
 		}
 		before = after
-		if total > maxRanges {
+		if total > maxRangesPerBudget {
 			t.Fatalf("one namespace has %d ranges", total)
 		}
 	}

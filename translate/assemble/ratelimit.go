@@ -6,8 +6,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// rateLimitCluster returns the clusters of the Gateway's rate limit service, if it has one. No route waits for these
-// clusters, because without them each proxy enforces the global limits by itself.
+// rateLimitCluster returns the Envoy clusters of the Gateway's rate limit service, if it has one. Routes are served
+// without waiting for these clusters, because a proxy that lacks them enforces the global limits by itself.
 func (g *gateway) rateLimitCluster() (out []resource.Resource) {
 	s := g.record.RateLimitService
 	if s == nil {

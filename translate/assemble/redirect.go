@@ -14,12 +14,12 @@ import (
 // routeRedirectField is the field number of envoy.config.route.v3.Route.redirect.
 const routeRedirectField = 3
 
-// redirectFirst returns the Envoy route of a rule on a listener. If the listener is plaintext and the rule only
-// redirects to the same path over HTTPS, the route skips the AccessPolicies that would ask for credentials in clear
-// text. It does not skip the policies of a listener that has filters of its own, because a filter may choose another
-// route after the policies have run.
+// redirectFirst adapts a rule's marshalled Envoy route to a listener. If the listener is plaintext and the rule only
+// redirects to the same path over HTTPS, the returned route skips the AccessPolicies that would ask for credentials in
+// clear text. If the listener has filters of its own, the listener's policies still run, because such a filter may
+// choose another route after the policies were skipped.
 func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte) []byte {
-	ofListener, ofRule := l.plaintextAuth(r, rule)
+	ofListener, ofRule := l.hasPlaintextAuth(r, rule)
 	if !ofListener && !ofRule || !g.applies(format.RedirectFirst) {
 		return b
 	}
@@ -42,9 +42,9 @@ func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte
 	return b
 }
 
-// plaintextAuth reports whether a plaintext listener has authentication that a route can skip, and whether a rule on
-// that listener has authentication.
-func (l *listener) plaintextAuth(r *record.Route, rule int) (ofListener, ofRule bool) {
+// hasPlaintextAuth reports whether a plaintext listener has authentication that a route can skip (ofListener), and
+// whether the given rule has authentication (ofRule). Both are false for any other listener.
+func (l *listener) hasPlaintextAuth(r *record.Route, rule int) (ofListener, ofRule bool) {
 	if l.Protocol != protocolHTTP {
 		return false, false
 	}

@@ -9,12 +9,12 @@ import (
 // A global policy checks the path that the client sends. A route that rewrites paths may turn an allowed path into a
 // path that the policy denies, so the policy's status counts the routes that rewrite paths.
 
-// These are the field numbers of envoy.config.route.v3.Route.route and of its regex_rewrite, which all path rewrites
-// use.
+// These are the protobuf field numbers of envoy.config.route.v3.Route.route and of RouteAction.regex_rewrite. Every
+// path rewrite is compiled to regex_rewrite.
 const routeActionField, regexRewriteField = 2, 32
 
-// placeRewriting records whether the Gateway serves a route that rewrites paths. s or a is nil if the Gateway does not
-// serve the route.
+// placeRewriting updates whether a route is in the Gateway's set of routes that rewrite paths. If the Gateway does not
+// serve the route, the served version or the attachment is nil.
 func (g *gateway) placeRewriting(k record.Key, s *served, a *attachment) {
 	delete(g.rewriting, k)
 	if s == nil || a == nil || len(a.bindings) == 0 || !a.bindings[0].listener.http() {

@@ -11,19 +11,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A server is a backend that Envoy calls by itself: an authorization server or a trace collector. These calls have no
-// client connection. Some cluster settings read that connection without checking that it exists, which crashes Envoy. A
-// server therefore gets only the settings that this file allows.
+// In this file, a server is a backend to which Envoy sends requests of its own: an authorization server or a trace
+// collector. These requests have no client connection. Some cluster settings make Envoy read the client connection
+// without checking that it exists, and Envoy then crashes. A server therefore gets only the settings that this file
+// allows.
 
 // serverTraits describes how Envoy calls an authorization server or a collector.
 type serverTraits struct {
-	forwardAuth bool // calls go through the forward-auth listener, whose connections have no IP address
-	strict      bool // see record.Backend.Strict
+	viaForwardAuth bool // calls go through the forward-auth listener, whose connections have no IP address
+	strict         bool // see record.Backend.Strict
 }
 
-// serverSettings lists the backend fields of a TrafficPolicy that are known to work for servers. Each function reports
-// whether a patch of that field is safe. Add a field only after TestPairs has called every kind of server with it.
-var serverSettings = map[string]func(serverTraits, []byte) bool{
+// allowedServerSettings lists the backend fields of a TrafficPolicy that are known to work for authorization servers
+// and trace collectors. Each function reports whether a cluster patch for that field is safe. Add a field only after
+// TestPairs has tested it with every kind of server.
+var allowedServerSettings = map[string]func(serverTraits, []byte) bool{
 	record.FieldConnectTimeout: allowAnyPatch,
 	record.FieldIdleTimeout:    allowAnyPatch,
 	record.FieldKeepalive:      allowAnyPatch,
@@ -31,19 +33,20 @@ var serverSettings = map[string]func(serverTraits, []byte) bool{
 	record.FieldOutliers:       allowAnyPatch,
 	record.FieldCircuitBreaker: allowAnyPatch,
 	record.FieldLoadBalancing: func(s serverTraits, patch []byte) bool {
-		// Any other hash does not crash the forward-auth listener, but gives all clients the same cookie and the same
-		// endpoint.
-		return envoy.BalancesByRequest(patch) || s.forwardAuth && !s.strict
+		// A hash that needs the client's connection does not crash Envoy behind the forward-auth listener, but gives
+		// all clients the same cookie and the same endpoint.
+		return envoy.BalancesByRequest(patch) || s.viaForwardAuth && !s.strict
 	},
 	record.FieldProxyProtocol: func(s serverTraits, _ []byte) bool {
-		return !s.forwardAuth // Without a client address, Envoy sends no version 2 header, and crashes on version 1.
+		return !s.viaForwardAuth // Without a client address, Envoy omits a PROXY v2 header, and crashes on PROXY v1.
 	},
 }
 
 func allowAnyPatch(serverTraits, []byte) bool { return true }
 
-// roleOf returns the role of a backend, or "" if the backend is not a server. The collector's name contains no role,
-// because the name is part of the listeners, and a new name would close their connections.
+// roleOf returns how Envoy calls a backend that is an authorization server or the trace collector, or "" for any other
+// backend. The role is normally part of the backend's name, but not for the collector: Envoy listeners contain that
+// name, so changing it would close their connections.
 func (g *gateway) roleOf(k record.Key) record.Role {
 	if t := g.record.Tracing; t != nil && t.Collector == k {
 		return record.RoleServer
@@ -51,14 +54,15 @@ func (g *gateway) roleOf(k record.Key) record.Role {
 	return k.Role()
 }
 
-// withholdsSetting reports whether a backend is a server that must not get a setting.
+// withholdsSetting reports whether a setting must be left out because it is unsafe for a backend that is an
+// authorization server or a trace collector.
 func (g *gateway) withholdsSetting(k record.Key, strict bool, s *record.Setting) bool {
 	role := g.roleOf(k)
 	if role == "" || len(s.Cluster) == 0 {
 		return false
 	}
-	works := serverSettings[s.Field]
-	return works == nil || !works(serverTraits{forwardAuth: role == record.RoleForward, strict: strict}, s.Cluster)
+	works := allowedServerSettings[s.Field]
+	return works == nil || !works(serverTraits{viaForwardAuth: role == record.RoleForward, strict: strict}, s.Cluster)
 }
 
 // serverSetting is a TrafficPolicy setting that has been chosen for an authorization server or a collector.
@@ -68,12 +72,12 @@ type serverSetting struct {
 	strict bool
 }
 
-// settingsOfServers returns the settings of a policy that are chosen for a fleet's authorization servers and collector.
-func (s *State) settingsOfServers(f *fleet, policy record.Object, uses []policyUse) (out []serverSetting) {
+// chosenServerSettings returns the settings of a policy that are chosen for a fleet's authorization servers and collector.
+func (s *State) chosenServerSettings(f *fleet, policy record.Object, uses []policyUse) (out []serverSetting) {
 	if policy.Kind != record.TrafficPolicy {
 		return nil
 	}
-	for _, k := range f.serversReachedBy(uses) {
+	for _, k := range f.serversAffectedBy(uses) {
 		b := liveAs[record.Backend](s.entries[k].forFleet(f.name))
 		if b == nil {
 			continue
@@ -87,10 +91,11 @@ func (s *State) settingsOfServers(f *fleet, policy record.Object, uses []policyU
 	return out
 }
 
-// withheldSettings returns a problem for each field of a policy that is withheld from one of a fleet's servers.
-func (s *State) withheldSettings(f *fleet, policy record.Object, uses []policyUse) (out []record.Problem) {
+// withheldSettingProblems returns a problem for each field of a policy that is left out because it is unsafe for one of
+// the fleet's authorization servers or for its trace collector.
+func (s *State) withheldSettingProblems(f *fleet, policy record.Object, uses []policyUse) (out []record.Problem) {
 	said := map[string]bool{}
-	for _, c := range s.settingsOfServers(f, policy, uses) {
+	for _, c := range s.chosenServerSettings(f, policy, uses) {
 		if said[c.Field] || !f.gateway.withholdsSetting(c.server, c.strict, c.Setting) {
 			continue
 		}
@@ -103,8 +108,8 @@ func (s *State) withheldSettings(f *fleet, policy record.Object, uses []policyUs
 	return out
 }
 
-// WithheldOnceStrict reports whether a record is a policy with a setting that a server loses once record.Backend.Strict
-// is set.
+// WithheldOnceStrict reports whether a record is a policy with a setting that applies to an authorization server now,
+// but would be left out once record.Backend.Strict is set.
 //
 // It exists only to preview one upgrade, and stays because a release has exported it. Do not use it in new code.
 func (s *State) WithheldOnceStrict(k record.Key) bool {
@@ -120,7 +125,7 @@ func (s *State) WithheldOnceStrict(k record.Key) bool {
 	for _, u := range s.usesOf(k, p) {
 		for _, key := range s.gatewaysServing(u.key) {
 			f := s.fleets[key]
-			if slices.ContainsFunc(s.settingsOfServers(f, p.Object, []policyUse{u}), func(c serverSetting) bool {
+			if slices.ContainsFunc(s.chosenServerSettings(f, p.Object, []policyUse{u}), func(c serverSetting) bool {
 				return !f.gateway.withholdsSetting(c.server, c.strict, c.Setting) && f.gateway.withholdsSetting(c.server, true,
 					c.Setting)
 			}) {
@@ -131,8 +136,9 @@ func (s *State) WithheldOnceStrict(k record.Key) bool {
 	return false
 }
 
-// serversReachedBy returns the servers of a fleet that a policy can affect through the given uses, sorted.
-func (f *fleet) serversReachedBy(uses []policyUse) (out []record.Key) {
+// serversAffectedBy returns the fleet's authorization servers and trace collector that a policy with the given uses can
+// affect, sorted. A policy that targets the Gateway affects them all.
+func (f *fleet) serversAffectedBy(uses []policyUse) (out []record.Key) {
 	for _, u := range uses {
 		if u.key == f.key {
 			return slices.SortedFunc(maps.Keys(f.servers), record.Key.Compare)

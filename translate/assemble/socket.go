@@ -12,20 +12,21 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// This file builds the Envoy listener of a port. Like a RouteConfiguration, the listener consists of pieces, and a
-// change rebuilds only one piece.
+// This file builds the Envoy listener of a port. Like a RouteConfiguration, the listener is concatenated from
+// separately marshalled pieces, so a change rebuilds only the piece that it affects.
 
-// listenerForms lists the resource types as which the Envoy listener of a port can be served.
+// listenerForms lists the forms in which the Envoy listener of a port can be served. Each form has its own resource
+// type.
 var listenerForms = []resource.Type{resource.Listener, resource.ScopedListener, resource.GrownListener}
 
 // block holds marshalled filter chains and identifies the records that they were built from. A block is replaced, never
 // modified.
 type block struct {
-	bytes  []byte
-	chains int
-	uses   []string
-	parts  map[string]string
-	index  uint64
+	bytes     []byte
+	numChains int
+	uses      []string
+	parts     map[string]string
+	index     uint64
 }
 
 func (b block) equal(c block) bool {
@@ -35,8 +36,9 @@ func (b block) equal(c block) bool {
 
 // portChains holds the filter chains of a port.
 type portChains struct {
-	own     map[resource.Type]block // chains of the Gateway's own and of plaintext listeners; nil if not built yet
-	buckets map[int]*chainBucket    // all other chains, by a hash of their names
+	// by resource type: the chains of the Gateway's own listeners and of all plaintext listeners; nil if not built yet
+	own     map[resource.Type]block
+	buckets map[int]*chainBucket // all other chains, by a hash of their names
 	dirty   bool
 }
 
@@ -75,13 +77,13 @@ func (c *portChains) remove(name string) {
 	}
 }
 
-func (b *chainBucket) flush() {
+func (b *chainBucket) joinBlocks() {
 	all := block{parts: make(map[string]string, len(b.blocks))}
 	var chains [][]byte
 	for _, name := range slices.Sorted(maps.Keys(b.blocks)) {
 		one := b.blocks[name]
 		chains, all.uses = append(chains, one.bytes), append(all.uses, one.uses...)
-		all.chains, all.index = all.chains+one.chains, max(all.index, one.index)
+		all.numChains, all.index = all.numChains+one.numChains, max(all.index, one.index)
 		maps.Copy(all.parts, one.parts)
 	}
 	all.bytes = slices.Concat(chains...)
@@ -95,11 +97,11 @@ func (g *gateway) flushPorts() {
 		p.flushUnservedChain()
 		g.flushDirectory(p, all)
 		if all {
-			g.flushTrust(p)
-			g.buildOwnChains(p)
+			g.flushClientCABundle(p)
+			g.buildGatewayChains(p)
 		}
 		if all || p.chains.dirty {
-			g.flushSocket(p)
+			g.flushEnvoyListener(p)
 		}
 		if len(p.byHost) == 0 {
 			delete(g.ports, p.name)
@@ -114,8 +116,8 @@ func (g *gateway) flushPorts() {
 	}
 }
 
-// flushTrust serves the CA bundle of a port that validates client certificates.
-func (g *gateway) flushTrust(p *port) {
+// flushClientCABundle serves the CA bundle of a port that validates client certificates.
+func (g *gateway) flushClientCABundle(p *port) {
 	if p.clients == nil || p.udp {
 		return
 	}
@@ -129,15 +131,16 @@ func (g *gateway) flushTrust(p *port) {
 	}
 }
 
-// buildOwnChains builds the chains that differ between the forms of a port. These chains inline their connection
-// managers, because they are few, and inlining lets a proxy start sooner.
-func (g *gateway) buildOwnChains(p *port) {
+// buildGatewayChains builds the filter chains of the Gateway's own listeners and of the plaintext listeners on a port,
+// once for each form of the Envoy listener (see listenerForms). These chains inline their connection managers, because
+// there are few such chains, and inlining lets a proxy start sooner.
+func (g *gateway) buildGatewayChains(p *port) {
 	own := filter(g.listeners, func(l *listener) bool { return l.port == p && l.served() })
 	slices.SortFunc(own, func(a, b *listener) int { return cmp.Compare(a.id, b.id) })
 	if p.servedByProtocol[protocolHTTP] > 0 {
 		own = []*listener{p.plaintextListener()}
 	}
-	p.chains.own, p.quic.own = map[resource.Type]block{}, g.gatewayQUICChains(p, own)
+	p.chains.own, p.quicChains.own = map[resource.Type]block{}, g.gatewayQUICChains(p, own)
 	for _, t := range g.forms.listeners() {
 		b := block{index: g.index, parts: g.parts[0], uses: g.sharedDependencies(p)}
 		for _, l := range own {
@@ -149,7 +152,7 @@ func (g *gateway) buildOwnChains(p *port) {
 				_ = b.add(g.eastWestChains())
 			}
 		}
-		if p.servedByProtocol[protocolHTTPS] > 0 && b.chains == 0 {
+		if p.servedByProtocol[protocolHTTPS] > 0 && b.numChains == 0 {
 			_ = b.add(g.trialChains(p))
 		}
 		p.chains.own[t] = b
@@ -188,8 +191,8 @@ func (g *gateway) listenerHeadAndTail(p *port, kind string) (head, tail []byte, 
 	return envoy.AroundChains(m)
 }
 
-// flushSocket updates the Envoy listener of a port in all forms.
-func (g *gateway) flushSocket(p *port) {
+// flushEnvoyListener rebuilds the Envoy listener of a port, in each of its forms (see listenerForms).
+func (g *gateway) flushEnvoyListener(p *port) {
 	p.chains.dirty = false
 	for _, t := range listenerForms {
 		g.withdraw(t, p.name)
@@ -201,24 +204,25 @@ func (g *gateway) flushSocket(p *port) {
 	if err != nil {
 		return // This is not expected: gateway.check has built the listener before.
 	}
-	g.offerSocket(p.name, head, &p.chains, tail)
+	g.offerEnvoyListener(p.name, head, &p.chains, tail)
 }
 
-// offerSocket adds an Envoy listener to the Gateway's resources, in all forms.
-func (g *gateway) offerSocket(name string, head []byte, c *portChains, tail []byte) {
+// offerEnvoyListener adds an Envoy listener to the Gateway's resources, once for each form (resource type) that the
+// Gateway serves.
+func (g *gateway) offerEnvoyListener(name string, head []byte, c *portChains, tail []byte) {
 	buckets := make([]*chainBucket, 0, len(c.buckets))
 	for at := range pieces {
 		if b := c.buckets[at]; b != nil {
 			buckets = append(buckets, b)
 			if b.dirty {
-				b.flush()
+				b.joinBlocks()
 			}
 		}
 	}
 	for _, t := range g.forms.listeners() {
 		r := joinListener(head, c.own[t], buckets, tail)
 		r.Type, r.Name = t, name
-		g.offer(g.markForm(r))
+		g.offer(g.tagVersionWithForm(r))
 	}
 }
 
@@ -226,12 +230,12 @@ func (g *gateway) offerSocket(name string, head []byte, c *portChains, tail []by
 // replaced by its hash.
 func joinListener(head []byte, own block, buckets []*chainBucket, tail []byte) resource.Resource {
 	start := slices.Concat(head, own.bytes)
-	r := resource.Resource{Index: own.index, Chains: own.chains, Uses: slices.Clone(own.uses),
+	r := resource.Resource{Index: own.index, Chains: own.numChains, Uses: slices.Clone(own.uses),
 		Bytes: append(make([][]byte, 0, len(buckets)+2), start),
 		Parts: append(make(resource.Parts, 0, len(buckets)+1), own.parts)}
 	hashed := append(make([]byte, 0, len(start)+len(buckets)*sha256.Size+len(tail)), start...)
 	for _, b := range buckets {
-		r.Index, r.Chains = max(r.Index, b.index), r.Chains+b.chains
+		r.Index, r.Chains = max(r.Index, b.index), r.Chains+b.numChains
 		r.Parts, r.Uses = append(r.Parts, b.parts), append(r.Uses, b.uses...)
 		if len(b.bytes) > 0 {
 			r.Bytes, hashed = append(r.Bytes, b.bytes), append(hashed, b.hash[:]...)
@@ -242,8 +246,9 @@ func joinListener(head []byte, own block, buckets []*chainBucket, tail []byte) r
 	return r
 }
 
-// markForm marks a listener resource with the form that its type stands for.
-func (g *gateway) markForm(r resource.Resource) resource.Resource {
+// tagVersionWithForm appends a suffix to the version of a scoped or grown listener resource, so that the version tells
+// its form. It also sets Initial if the resource is the scoped form and the Gateway serves that form first.
+func (g *gateway) tagVersionWithForm(r resource.Resource) resource.Resource {
 	switch {
 	case r.Type == resource.ScopedListener || g.forms == onlyScoped:
 		r.Version += resource.ScopedVersion
@@ -254,7 +259,8 @@ func (g *gateway) markForm(r resource.Resource) resource.Resource {
 	return r
 }
 
-// serveChains puts the filter chains of a listener into its port, if it is served.
+// serveChains adds the filter chains of a served ListenerSet listener to its port. For one of the Gateway's own
+// listeners, it makes the port rebuild their chains.
 func (g *gateway) serveChains(l *listener) {
 	if l.set == nil {
 		l.port.chains.own = nil
@@ -265,12 +271,13 @@ func (g *gateway) serveChains(l *listener) {
 	if l.set == nil || !l.served() {
 		return
 	}
-	// Otherwise, reuse the chains from gateway.check, which depend on no other listener.
+	// An HTTPS listener that skips this step keeps the chains that gateway.check has built, because they depend on no
+	// other listener.
 	if l.Protocol != protocolHTTPS || l.certificates != nil {
-		l.block, l.managers, _ = g.blockOf(l) // This cannot fail: gateway.check has built the chains before.
+		l.block, l.managers, _ = g.listenerSetChains(l) // This cannot fail: gateway.check has built the chains before.
 	}
 	l.port.chains.put(l.id, l.block)
-	g.serveQUIC(l)
+	g.updateQUICChains(l)
 	for _, m := range l.managers {
 		g.offer(m)
 	}
@@ -283,7 +290,7 @@ func (g *gateway) unserveChains(l *listener) {
 		return
 	}
 	l.port.chains.remove(l.id)
-	l.port.quic.remove(l.id)
+	l.port.quicChains.remove(l.id)
 	for _, m := range l.managers {
 		g.withdraw(m.Type, m.Name)
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// defaultSplit returns the key that the Gateway's loadBalancing hashes, as an envoy.SplitKey, or nil if there is none.
+// defaultSplit returns the hash policy with which routes choose among weighted backends by default. It hashes the same
+// key as the loadBalancing setting of the Gateway's policy (see envoy.SplitKey), and is nil if there is no such key.
 func (g *gateway) defaultSplit() []*routev3.RouteAction_HashPolicy {
 	for _, a := range g.record.Policies {
 		for _, s := range a.Settings {
@@ -37,8 +38,9 @@ func (g *gateway) splitByKey(b []byte, s *served) []byte {
 	return b
 }
 
-// hashSplitNotices returns a notice for each backend of a rule that hashes a key, if requests with the same key can
-// also go to the rule's other backends. actions holds the rule's route actions.
+// hashSplitNotices returns a notice for each backend of a rule that chooses endpoints by a hash key while the rule does
+// not choose among its backends by that key. Requests with the same key may then reach different backends. actions
+// holds the rule's Envoy route actions.
 func (m routeOnGateway) hashSplitNotices(rule int, backends []routeBackend, actions []*routev3.RouteAction) (
 	out []record.Problem) {
 	for _, b := range backends {
@@ -49,9 +51,9 @@ func (m routeOnGateway) hashSplitNotices(rule int, backends []routeBackend, acti
 			return !envoy.SplitsBy(a, b.hashKey)
 		}
 		if b.hashKey != nil && len(backends) > 1 && slices.ContainsFunc(actions, scatters) {
-			out = append(out, limitedSettingNotice(rule, record.FieldLoadBalancing, b.hashedBy,
+			out = append(out, limitedSettingNotice(rule, record.FieldLoadBalancing, b.hashBalancingPolicy,
 				"loadBalancing of TrafficPolicy "+
-					b.hashedBy.Name+" keeps a key on one endpoint only within each backend, because weight does not choose "+
+					b.hashBalancingPolicy.Name+" keeps a key on one endpoint only within each backend, because weight does not choose "+
 					"among the backendRefs by that key: give all of them the same key, and no filters but header modifiers"))
 		}
 	}

@@ -11,16 +11,16 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// L4 routes enforce only the addresses of an AccessPolicy. They ignore its rate limits, which count HTTP requests, and
-// fail closed if the policy requires anything else.
+// L4 routes enforce only the client address rules of an AccessPolicy. They ignore the policy's rate limits, which count
+// HTTP requests, and fail closed if the policy requires anything else.
 
 // forStreams returns the access checks of a TLS, TCP or UDP listener, or nil if the listener has no AccessPolicy.
 func (p listenerPolicies) forStreams(protocol string) *listenerFilters {
-	if len(p.access) == 0 && !p.stale {
+	if len(p.access) == 0 && !p.restrictionsOutdated {
 		return nil
 	}
 	out := &listenerFilters{policies: p}
-	if p.stale {
+	if p.restrictionsOutdated {
 		out.close(notEnforcedProblem(msgDeniedUntilNewest))
 	}
 	for _, a := range p.access {
@@ -48,7 +48,7 @@ func (st *stream) accessPolicies() (out []*record.Attached) {
 
 var allAddresses = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
 
-// addRefusal adds the filter chain that takes the clients that a stream denies, if there are any.
+// addRefusal adds a filter chain that closes the connections of the clients that a stream denies, if it denies any.
 func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain) error {
 	var refused envoy.Refused
 	for _, a := range st.accessPolicies() {
@@ -58,7 +58,7 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 			refused.Add(ranges.Allow, ranges.Deny)
 		}
 	}
-	for _, ranges := range g.globals.addresses() {
+	for _, ranges := range g.globals.addressRules() {
 		refused.Add(ranges.Allow, ranges.Deny)
 	}
 	if g.edge().ProxyProtocol != envoy.ProxyProtocolNone {
@@ -77,12 +77,12 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 	if w := st.winner(); w != nil {
 		b.parts[w.part] = w.live.form
 	}
-	b.index = max(b.index, st.accessPolicyIndex())
-	b.chains += len(refusal.FilterChainMatch.SourcePrefixRanges) / rangesPerChain
+	b.index = max(b.index, st.accessPolicyLogIndex())
+	b.numChains += len(refusal.FilterChainMatch.SourcePrefixRanges) / rangesPerChain
 	return b.add([]*listenerv3.FilterChain{refusal}, nil)
 }
 
-func (st *stream) accessPolicyIndex() (index uint64) {
+func (st *stream) accessPolicyLogIndex() (index uint64) {
 	if set := st.listener.set; set != nil {
 		index = set.live.Index
 	}
@@ -92,19 +92,20 @@ func (st *stream) accessPolicyIndex() (index uint64) {
 	return index
 }
 
-// after returns the listener version that a proxy must have before it gets the stream's endpoints. That version has the
-// filter chain that denies clients.
+// after returns the version of the Envoy listener that a proxy must have before it gets the stream's endpoints, or nil
+// if the stream has no AccessPolicy. That version has the filter chain for denied clients, so these clients never reach
+// an endpoint.
 func (st *stream) after(g *gateway) *resource.After {
 	if len(st.accessPolicies()) == 0 {
 		return nil
 	}
-	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.accessPolicyIndex())}
+	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.accessPolicyLogIndex())}
 }
 
 // closed reports whether the stream fails closed, and so denies all connections.
 func (st *stream) closed(g *gateway) bool {
 	return st.listener.guard != nil && st.listener.guard.closed || g.exceedsRangeBudget(st) ||
-		g.addressing.unknown && slices.ContainsFunc(st.accessPolicies(), func(a *record.Attached) bool {
+		g.addressing.clientAddressUnknown && slices.ContainsFunc(st.accessPolicies(), func(a *record.Attached) bool {
 			return a.Guard.Addresses != nil
 		})
 }

@@ -13,24 +13,27 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The record of a backend lists the TrafficPolicies of its Service and its route. The Gateway's policies are known only
-// during assembly, so this file applies all of them to the cluster.
+// The record of a backend lists the TrafficPolicies of its Service and its route. The Gateway's TrafficPolicies are
+// known only during assembly. So all three kinds are applied to the backend's Envoy cluster here, and not by the
+// compiler.
 
-// patches maps the backend fields of TrafficPolicies to their patches: see envoy.Tune.
-type patches map[string][]byte
+// clusterPatches maps the names of a TrafficPolicy's backend fields to the Envoy cluster patches that implement them:
+// see envoy.Tune.
+type clusterPatches map[string][]byte
 
-func (p patches) sorted() (out [][]byte) {
+func (p clusterPatches) sortedByField() (out [][]byte) {
 	for _, field := range slices.Sorted(maps.Keys(p)) {
 		out = append(out, p[field])
 	}
 	return out
 }
 
-// chosenSetting is the most specific setting of one field.
+// chosenSetting is the setting that applies for one TrafficPolicy field: the one from the most specific policy that
+// sets the field.
 type chosenSetting struct {
 	*record.Setting
-	policy    record.Object
-	inherited bool // the setting comes from the Gateway
+	policy      record.Object
+	fromGateway bool // the setting comes from the Gateway
 }
 
 // chosenSettings returns the most specific setting of each field for a backend. An L4 backend does not get the
@@ -57,15 +60,15 @@ func (g *gateway) chosenSettings(k record.Key, b *record.Backend, stream bool) (
 }
 
 // patchesFor returns the patches that a backend gets, and reports whether any patch comes from the Gateway.
-func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out patches, inherits bool) {
+func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out clusterPatches, inherits bool) {
 	for _, c := range g.chosenSettings(k, b, stream) {
 		if len(c.Cluster) == 0 || g.withholdsSetting(k, b.Strict, c.Setting) {
 			continue
 		}
 		if out == nil {
-			out = patches{}
+			out = clusterPatches{}
 		}
-		out[c.Field], inherits = c.Cluster, inherits || c.inherited
+		out[c.Field], inherits = c.Cluster, inherits || c.fromGateway
 	}
 	return out, inherits
 }
@@ -73,7 +76,7 @@ func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out 
 // tuned returns the cluster of a backend with the settings of its TrafficPolicies.
 func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (resource.Resource, bool) {
 	ofPolicies, inherits := g.patchesFor(k, b, false)
-	all := ofPolicies.sorted()
+	all := ofPolicies.sortedByField()
 	if b.JoinsLines {
 		all = append(all, envoy.WithJoinedLines)
 	} else if b.Strict {
@@ -100,10 +103,11 @@ func healthCheckHost(k record.Key, b *record.Backend) string {
 	return name + "." + k.Namespace
 }
 
-// tune applies TrafficPolicies to the stream's cluster, and adds their source records to out. All backends share that
-// cluster, so it gets only the settings on which they agree. Only the PROXY protocol is set per backend.
+// tune applies TrafficPolicies to the stream's Envoy cluster, and notes in the resource out which records the settings
+// come from. All backends of the stream share that cluster, so it gets only the settings on which they agree. Only the
+// PROXY protocol is set per backend.
 func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource.Resource) error {
-	var common patches
+	var common clusterPatches
 	host, secure := "", g.applies(format.ChecksOverTLS)
 	for _, k := range st.parts() {
 		e := s.entries[k].forFleet(g.fleet)
@@ -130,12 +134,13 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 		return nil
 	}
 	refused := func(share record.Share) bool { return share.Backend == nil || !st.sendsTo(s, *share.Backend) }
-	// With these settings, Envoy would give the rejected share of connections to the other backends.
+	// The share of an invalid backend must be rejected. With health checks or outlier detection, Envoy would send that
+	// share to the other backends instead.
 	if slices.ContainsFunc(st.winner().shares(), refused) {
 		delete(common, record.FieldHealthCheck)
 		delete(common, record.FieldOutliers)
 	}
-	if err := envoy.Tune(c, host, common.sorted()); err != nil || !secure {
+	if err := envoy.Tune(c, host, common.sortedByField()); err != nil || !secure {
 		return err
 	}
 	return envoy.CheckOverTLS(c, proxy)

@@ -9,9 +9,9 @@ import (
 
 var hideQueriesMetadata, hideCodesMetadata = envoy.HideQueries(true), envoy.HideQueries(false)
 
-// unlogged returns the fields of a virtual host that keep the credentials of its policies out of logs and spans. The
-// fields apply to the whole host, because a request with credentials may also match a redirect, a rule that fails
-// closed, or no route.
+// unlogged returns the marshalled metadata of a virtual host that hides query strings from logs and spans, or nil if
+// none of the host's policies expects credentials in a query. The metadata applies to the whole host, because a request
+// with credentials may also match a redirect, a rule that fails closed, or no route.
 func (h *host) unlogged() []byte {
 	var queries, codes bool
 	note := func(a *record.Attached) {

@@ -10,9 +10,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The owner of a Service may ask for TLS without certificate verification. A Gateway serves an unverified backend only
-// if the Gateway's owner allows it, and never as a collector or through a ServiceImport. Otherwise the Gateway lacks
-// the cluster, as if the Service were missing. The compiler has already rejected unverified authorization servers.
+// The owner of a Service may ask for TLS without certificate verification. A Gateway serves such an unverified backend
+// only if the Gateway's owner allows it, and never as a trace collector or through a ServiceImport. Otherwise the
+// Gateway gets no Envoy cluster for the backend, as if the Service were missing. The compiler has already rejected
+// unverified authorization servers.
 
 func (g *gateway) allowsUnverified() bool {
 	return g.record.Infrastructure != nil && g.record.Infrastructure.UnverifiedTLS
@@ -25,8 +26,8 @@ func (g *gateway) refuses(k record.Key, b *record.Backend) bool {
 
 const collectorsAreVerified = "a collector must be verified: create a BackendTLSPolicy, or use another port"
 
-// refusalProblem explains why the Gateway refuses an unverified backend.
-func (g *gateway) refusalProblem(k record.Key) record.Problem {
+// explainUnverifiedRefusal explains why the Gateway refuses an unverified backend.
+func (g *gateway) explainUnverifiedRefusal(k record.Key) record.Problem {
 	if g.roleOf(k) != "" {
 		return unverifiedRefusal(k, collectorsAreVerified)
 	}
@@ -66,13 +67,13 @@ func (s *State) unverifiedOfRoute(k record.Key, b *record.Backend, a *attachment
 	case !b.Unverified() || b.Missing || !slices.ContainsFunc(a.bindings, encrypts):
 		return nil
 	case a.gateway.refuses(k, b):
-		return []record.Problem{a.gateway.refusalProblem(k)}
+		return []record.Problem{a.gateway.explainUnverifiedRefusal(k)}
 	}
 	return []record.Problem{unverifiedNotice(k)}
 }
 
-// unverifiedMemberProblems returns a problem for each member of a ServiceImport that gets no traffic because it is
-// unverified.
+// unverifiedMemberProblems returns a problem for each member cluster whose exported Service gets no traffic through a
+// ServiceImport, because the Service asks for TLS without certificate verification.
 func (s *State) unverifiedMemberProblems(k record.Key, i *record.Import) (out []record.Problem) {
 	for _, m := range s.members(k, i) {
 		if liveAs[record.Backend](s.entries[m.Key]).Unverified() {
@@ -83,8 +84,8 @@ func (s *State) unverifiedMemberProblems(k record.Key, i *record.Import) (out []
 	return out
 }
 
-// backendMadeUnverified returns the backend if the policy has made it unverified, and nil otherwise. It ignores the
-// backends of L4 routes, for which the listener decides whether the proxy speaks TLS.
+// backendMadeUnverified returns a backend's record if the given policy sets unverifiedTLS for it, and nil otherwise. It
+// ignores the backends of L4 routes, for which the listener decides whether the proxy speaks TLS.
 func backendMadeUnverified(policy record.Object, k record.Key, l live) *record.Backend {
 	asks := func(a record.Attached) bool { return hasField(a, record.FieldUnverifiedTLS) }
 	name, _ := backendref.Parse(k.Name)
@@ -95,13 +96,14 @@ func backendMadeUnverified(policy record.Object, k record.Key, l live) *record.B
 	return l.value.(*record.Backend)
 }
 
-// gapInUnverified returns why a Gateway does not serve a backend that a policy has made unverified.
-func (g *gateway) gapInUnverified(policy record.Object, k record.Key, l live) *policyGap {
+// unverifiedTLSGap returns why a Gateway does not serve a backend for which a policy sets unverifiedTLS, or nil if
+// there is no such obstacle.
+func (g *gateway) unverifiedTLSGap(policy record.Object, k record.Key, l live) *policyGap {
 	switch b := backendMadeUnverified(policy, k, l); {
 	case b != nil && b.Missing:
 		return &policyGap{reason: record.ReasonNotEnforced, message: whyUnserved(k, b)}
 	case g.refuses(k, b):
-		return &policyGap{reason: record.ReasonNotEnforced, message: g.refusalProblem(k).Message}
+		return &policyGap{reason: record.ReasonNotEnforced, message: g.explainUnverifiedRefusal(k).Message}
 	}
 	return nil
 }
@@ -112,7 +114,7 @@ func (s *State) unverifiedNotices(g *gateway, policy record.Object, uses []polic
 		if u.key.Kind != record.KindBackend {
 			continue
 		}
-		if b := backendMadeUnverified(policy, u.key, s.liveOn(g, u.key)); b != nil && !b.Missing && !g.refuses(u.key, b) {
+		if b := backendMadeUnverified(policy, u.key, s.contentServedBy(g, u.key)); b != nil && !b.Missing && !g.refuses(u.key, b) {
 			out = append(out, unverifiedNotice(u.key))
 		}
 	}
@@ -132,7 +134,7 @@ func (s *State) WhyUnverified(gateway, backend record.Key) string {
 			string(gatewayv1.RouteConditionResolvedRefs))
 		return message
 	case f.gateway.refuses(backend, b):
-		return f.gateway.refusalProblem(backend).Message
+		return f.gateway.explainUnverifiedRefusal(backend).Message
 	}
 	return ""
 }

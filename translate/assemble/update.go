@@ -9,27 +9,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// listenerUpdate updates the listeners of some owners. An owner is a ListenerSet, or the Gateway itself, which nil
-// represents. A new Gateway is built by an update of all owners.
+// listenerUpdate holds the state of an incremental update of some of a Gateway's listeners. Listeners are updated by
+// owner. An owner is a ListenerSet, or the Gateway itself, which nil represents. A new Gateway is built by an update of
+// all owners.
 //
-// A listener depends on its own records, on earlier listeners with the same hostname, on the first listener of its
-// port, and on whether earlier listeners have left room for its certificates. So an update detaches the changed owners
-// from their ports, together with the owners that share a hostname with them or lack room for a certificate. It then
-// validates these owners again in order of precedence. An owner's routes are attached again only if the listenerState
-// of one of its listeners has changed.
+// Whether a listener is valid depends on its own records, on the first listener of its port, and on the listeners with
+// higher precedence: they may have the same hostname, or use up the Gateway's certificate budget. So an update detaches
+// the changed owners from their ports, together with the owners that share a hostname with them or have a certificate
+// that exceeded the budget. It then validates these owners again in order of precedence. An owner's routes are attached
+// again only if the listenerState of one of its listeners has changed.
 type listenerUpdate struct {
 	s *State
 	g *gateway
 	w *work
 
-	owners  map[*listenerSet][]listenerState // detached owners, with the former states of their listeners
-	ports   map[*port]portSnapshot           // former state of the ports that lost or gained listeners
-	hosts   map[hostKey]hostUsage            // former usage of the hostnames of these listeners
-	retired []*listener                      // listeners that are gone, or that routes must attach to again
+	detachedOwners  map[*listenerSet][]listenerState // detached owners, with the former states of their listeners
+	portsBefore     map[*port]portSnapshot           // former state of the ports that lost or gained listeners
+	hostUsageBefore map[hostKey]hostUsage            // former usage of the hostnames of these listeners
+	retired         []*listener                      // listeners that are gone, or that routes must attach to again
 }
 
-// listenerState holds the properties of a listener that affect its routes, and the RouteConfigurations of other
-// listeners on its port.
+// listenerState holds the properties of a listener that affect either its own routes or the RouteConfigurations of
+// other listeners on its port.
 type listenerState struct{ served, forwards, valid, reservesHost, filtersFailed, failsClosed bool }
 
 func (l *listener) state() listenerState {
@@ -37,7 +38,7 @@ func (l *listener) state() listenerState {
 }
 
 type portSnapshot struct {
-	first                      *listener
+	firstListener              *listener
 	mixedProtocols, hasFilters bool
 	protocols                  []string // protocols that the port served
 }
@@ -54,11 +55,12 @@ func (k hostKey) usage() hostUsage {
 	return hostUsage{k.port.holder(k.hostname) != nil, k.port.hasHTTPSListener(k.hostname)}
 }
 
-// update updates the ListenerSets with the given keys, and the Gateway's own listeners if own is set. It returns false
-// if the change affects more than these listeners and their neighbours. The caller must then rebuild the Gateway.
+// update updates the listeners of the given ListenerSets, and also the Gateway's own listeners if own is set. It
+// returns false if the change cannot be applied incrementally: see isSelfContained. The caller must then rebuild the
+// Gateway.
 func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
-	u := &listenerUpdate{s: s, g: g, w: w, owners: map[*listenerSet][]listenerState{}, ports: map[*port]portSnapshot{},
-		hosts: map[hostKey]hostUsage{}}
+	u := &listenerUpdate{s: s, g: g, w: w, detachedOwners: map[*listenerSet][]listenerState{}, portsBefore: map[*port]portSnapshot{},
+		hostUsageBefore: map[hostKey]hostUsage{}}
 	fresh := s.fleets[g.key] == nil || s.fleets[g.key].gateway != g
 	if own {
 		u.detachOwner(nil)
@@ -69,8 +71,8 @@ func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 	for k := range sets {
 		u.readListenerSet(k)
 	}
-	owners := slices.SortedFunc(maps.Keys(u.owners), compareSets)
-	g.sortIn(filter(owners, func(set *listenerSet) bool { return set != nil && u.owners[set] == nil }))
+	owners := slices.SortedFunc(maps.Keys(u.detachedOwners), compareSets)
+	g.sortIn(filter(owners, func(set *listenerSet) bool { return set != nil && u.detachedOwners[set] == nil }))
 	if fresh {
 		g.elected = g.choosePortProtocols(owners)
 	}
@@ -107,18 +109,18 @@ func (u *listenerUpdate) readListenerSet(k record.Key) {
 	}
 	if old != nil {
 		u.retireListeners(old)
-		delete(u.owners, old)
+		delete(u.detachedOwners, old)
 		u.g.removeSet(old)
 	}
 	if next != nil {
-		u.g.setsByKey[k], u.owners[next] = next, nil
+		u.g.setsByKey[k], u.detachedOwners[next] = next, nil
 		u.detachSameHostOwners(next)
 	}
 }
 
 // detachOwner removes the listeners of an owner from their ports.
 func (u *listenerUpdate) detachOwner(owner *listenerSet) {
-	if _, out := u.owners[owner]; out {
+	if _, out := u.detachedOwners[owner]; out {
 		return
 	}
 	shapes := []listenerState{}
@@ -135,7 +137,7 @@ func (u *listenerUpdate) detachOwner(owner *listenerSet) {
 		owner.accepted = false
 		u.g.acceptedSets--
 	}
-	u.owners[owner] = shapes
+	u.detachedOwners[owner] = shapes
 	u.detachSameHostOwners(owner)
 }
 
@@ -155,13 +157,13 @@ func (u *listenerUpdate) detachSameHostOwners(owner *listenerSet) {
 // snapshotPort saves the state of a listener's port and hostname before they first change.
 func (u *listenerUpdate) snapshotPort(l *listener) {
 	p := l.port
-	if _, known := u.ports[p]; !known {
-		u.ports[p] = portSnapshot{p.first, p.hasMixedProtocols(), p.guarded > 0,
+	if _, known := u.portsBefore[p]; !known {
+		u.portsBefore[p] = portSnapshot{p.first, p.hasMixedProtocols(), p.guarded > 0,
 			slices.Sorted(maps.Keys(p.servedByProtocol))}
 	}
 	k := hostKey{p, l.hostname}
-	if _, known := u.hosts[k]; !known {
-		u.hosts[k] = k.usage()
+	if _, known := u.hostUsageBefore[k]; !known {
+		u.hostUsageBefore[k] = k.usage()
 	}
 }
 
@@ -186,8 +188,8 @@ func (u *listenerUpdate) revalidate(owner *listenerSet) (changed []*listener) {
 			g.acceptedSets++
 		}
 	}
-	u.markStatus(owner)
-	if before := u.owners[owner]; before != nil && slices.Equal(before, shapes) {
+	u.markStatusDirty(owner)
+	if before := u.detachedOwners[owner]; before != nil && slices.Equal(before, shapes) {
 		return nil
 	}
 	u.retireListeners(owner)
@@ -197,14 +199,16 @@ func (u *listenerUpdate) revalidate(owner *listenerSet) (changed []*listener) {
 // retireListeners schedules the listeners of an owner to be uninstalled, and their routes to be attached again.
 func (u *listenerUpdate) retireListeners(owner *listenerSet) {
 	u.retired = append(u.retired, u.g.of(owner)...)
-	u.markStatus(owner)
+	u.markStatusDirty(owner)
 	u.markBackends(filterBackends(u.g.of(owner)))
 	for k := range u.s.childrenOf(u.g, owner) {
 		u.reattach(k)
 	}
 }
 
-func (u *listenerUpdate) markStatus(owner *listenerSet) { u.w.status[u.g.keyOf(owner)] = struct{}{} }
+func (u *listenerUpdate) markStatusDirty(owner *listenerSet) {
+	u.w.status[u.g.keyOf(owner)] = struct{}{}
+}
 
 // reattach makes the next evaluation of a route attach it to the Gateway again.
 func (u *listenerUpdate) reattach(k record.Key) {
@@ -220,15 +224,16 @@ func (u *listenerUpdate) reattach(k record.Key) {
 // give the same results, and their RouteConfigurations can be kept.
 func (u *listenerUpdate) isSelfContained() bool {
 	ok := u.updateHTTP3()
-	for p, before := range u.ports {
-		if p.first != before.first {
+	for p, before := range u.portsBefore {
+		if p.first != before.firstListener {
 			p.first = u.g.firstOf(p)
 		}
 		ok = u.g.updatePortProtocol(p) && ok &&
-			(p.first == before.first || !before.mixedProtocols && !p.hasMixedProtocols())
+			(p.first == before.firstListener || !before.mixedProtocols && !p.hasMixedProtocols())
 	}
-	for _, l := range u.retired { // The filters of a plaintext port can only be set for all its listeners at once.
-		ok = ok && (l.Protocol != protocolHTTP || !u.ports[l.port].hasFilters && l.port.guarded == 0)
+	// The listeners of a plaintext port share their filters, so one cannot be updated alone.
+	for _, l := range u.retired {
+		ok = ok && (l.Protocol != protocolHTTP || !u.portsBefore[l.port].hasFilters && l.port.guarded == 0)
 	}
 	entrance := u.g.entrance
 	u.g.entrance = false
@@ -243,7 +248,7 @@ func (u *listenerUpdate) isSelfContained() bool {
 func (u *listenerUpdate) uninstall(l *listener) {
 	g := u.g
 	if l.Protocol != protocolHTTP {
-		u.dropConfigs(l.configs)
+		u.dropRouteConfigs(l.configs)
 	}
 	for _, st := range l.flows {
 		for _, r := range st.routes {
@@ -255,20 +260,21 @@ func (u *listenerUpdate) uninstall(l *listener) {
 	g.unserveChains(l)
 }
 
-func (u *listenerUpdate) dropConfigs(configs []*config) {
+func (u *listenerUpdate) dropRouteConfigs(configs []*config) {
 	for _, c := range configs {
 		u.markBackends(u.g.dropConfig(c))
 	}
 }
 
-// markBackends marks backends whose use by the Gateway may have changed.
+// markBackends schedules a check of whether the Gateway still uses each of the backends.
 func (u *listenerUpdate) markBackends(backends []record.Key) {
 	for _, b := range backends {
 		u.w.backend(u.g.key, b)
 	}
 }
 
-// install gives a listener its RouteConfigurations or its stream, without routes.
+// install creates the RouteConfigurations of an HTTP listener, or the stream of an L4 listener. They have no routes
+// yet.
 func (u *listenerUpdate) install(l *listener) {
 	switch {
 	case !l.served():
@@ -286,30 +292,31 @@ func (u *listenerUpdate) refreshChains(owner *listenerSet) {
 	}
 }
 
-// updateNeighbours tells the other listeners of the ports about the hostnames that were added or removed.
+// updateNeighbours adjusts the other listeners on the affected ports to the hostnames that the update has added or
+// removed.
 func (u *listenerUpdate) updateNeighbours() {
-	for k := range u.hosts {
+	for k := range u.hostUsageBefore {
 		holder := k.port.holder(k.hostname)
 		k.port.directory.setHostname(k.hostname, holder != nil && (holder.tls() || !holder.valid()))
 	}
-	for p, before := range u.ports {
+	for p, before := range u.portsBefore {
 		if !slices.Equal(before.protocols, slices.Sorted(maps.Keys(p.servedByProtocol))) {
 			p.chains.own = nil
 		}
 		u.g.dirtyPorts[p], u.g.plaintext[p] = struct{}{}, struct{}{}
 		if p.servedByProtocol[protocolHTTP] == 0 {
 			delete(u.g.plaintext, p)
-			u.dropConfigs(p.shared)
+			u.dropRouteConfigs(p.shared)
 			p.shared = nil
 		}
 		wasUsed := p.directory.used
 		p.directory.used = len(p.directory.domains) > u.g.listedUpTo
 		if p.directory.dirty && (!wasUsed || !p.directory.used) {
-			p.updateAllHostStatuses()
+			p.updateDefaultStatusCodes()
 		}
 	}
 	covered := map[*listener][]string{} // by listener: the added or removed hostnames that it covers
-	for k, before := range u.hosts {
+	for k, before := range u.hostUsageBefore {
 		now := k.usage()
 		if now.hasHTTPS != before.hasHTTPS {
 			u.markOverlapping(k)
@@ -318,7 +325,7 @@ func (u *listenerUpdate) updateNeighbours() {
 			continue
 		}
 		if len(k.port.shared) > 0 {
-			k.port.plaintextListener().updateHostStatus(k.hostname)
+			k.port.plaintextListener().updateDefaultStatusCode(k.hostname)
 		}
 		for w := range coveringHostnames(k.hostname) {
 			if l := k.port.holder(w); l != nil && l.served() {
@@ -331,8 +338,9 @@ func (u *listenerUpdate) updateNeighbours() {
 	}
 }
 
-// updateAllHostStatuses updates the default status codes in the RouteConfigurations of all HTTPS listeners of a port.
-func (p *port) updateAllHostStatuses() {
+// updateDefaultStatusCodes updates the HTTP status codes with which the port's HTTPS listeners answer requests for
+// hosts that they have no route for.
+func (p *port) updateDefaultStatusCodes() {
 	for _, d := range p.directory.domains {
 		if l := p.holder(anyHost(d)); len(l.configs) > 0 {
 			l.listHosts()
@@ -345,12 +353,12 @@ func (p *port) plaintextListener() *listener {
 	return &listener{Listener: &record.Listener{Protocol: protocolHTTP, Port: p.number}, port: p, configs: p.shared}
 }
 
-// updateCoveringListener updates a listener whose hostname covers hostnames that were added or removed. The listener
-// loses or gains these hosts.
+// updateCoveringListener updates a wildcard or catch-all listener after more specific listeners were added or removed
+// for the given hostnames. It loses the requests for an added hostname, and gains those for a removed one.
 func (u *listenerUpdate) updateCoveringListener(l *listener, hostnames []string) {
 	if l.Protocol == protocolHTTPS && len(l.configs) > 0 {
 		for _, h := range hostnames {
-			l.updateHostStatus(h)
+			l.updateDefaultStatusCode(h)
 		}
 	}
 	if l.certificates != nil {
@@ -364,15 +372,15 @@ func (u *listenerUpdate) updateCoveringListener(l *listener, hostnames []string)
 		changed[h] = true
 	}
 	for k := range u.s.childrenOf(u.g, l.set) {
-		if u.s.routes[k].hasHostnameUnder(u.g.fleet, changed) {
+		if u.s.routes[k].hasHostnameCoveredBy(u.g.fleet, changed) {
 			u.reattach(k)
 		}
 	}
 }
 
-// hasHostnameUnder reports whether any of the given hostnames covers a hostname of the route, in its newest or its
+// hasHostnameCoveredBy reports whether any of the given hostnames covers a hostname of the route, in its newest or its
 // served content.
-func (r *routeState) hasHostnameUnder(fleet string, hostnames map[string]bool) bool {
+func (r *routeState) hasHostnameCoveredBy(fleet string, hostnames map[string]bool) bool {
 	if r == nil {
 		return false
 	}
@@ -381,7 +389,7 @@ func (r *routeState) hasHostnameUnder(fleet string, hostnames map[string]bool) b
 			continue
 		}
 		for _, h := range d.route().Hostnames {
-			if coveredBy(hostnames, anyHost(h)) {
+			if coveredByAny(hostnames, anyHost(h)) {
 				return true
 			}
 		}
@@ -389,7 +397,7 @@ func (r *routeState) hasHostnameUnder(fleet string, hostnames map[string]bool) b
 	return false
 }
 
-func coveredBy(hostnames map[string]bool, host string) bool {
+func coveredByAny(hostnames map[string]bool, host string) bool {
 	if len(hostnames) <= 8 { // Usually there is only one hostname, and comparing allocates nothing.
 		for h := range hostnames {
 			if covers(h, host) {
@@ -406,12 +414,13 @@ func coveredBy(hostnames map[string]bool, host string) bool {
 	return hostnames[host]
 }
 
-// markOverlapping schedules a status update for the listeners whose hostnames overlap with the hostname of k.
+// markOverlapping schedules a status update for the listeners on the key's port whose hostnames overlap with the key's
+// hostname.
 func (u *listenerUpdate) markOverlapping(k hostKey) {
 	for _, h := range slices.AppendSeq(slices.Collect(coveringHostnames(k.hostname)),
 		k.port.coveredHosts[k.hostname].All()) {
 		for _, l := range k.port.byHost[h] {
-			u.markStatus(l.set)
+			u.markStatusDirty(l.set)
 		}
 	}
 }

@@ -7,17 +7,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A connection manager either ignores requests to upgrade to one of envoy.Upgrades, or leaves them to its routes, which
-// can only accept them or answer 403. It ignores them until a policy allows one of these protocols. This is the only
-// part of a listener that depends on policies and routes, and changing it drains connections. So a policy or a route
-// changes it only where its author could capture the drained requests anyway.
+// A connection manager either ignores requests to upgrade to a protocol in envoy.Upgrades, or leaves them to its
+// routes, which can only accept them or answer 403. It ignores them until a policy allows one of these protocols. This
+// choice is the only part of an Envoy listener that depends on policies and routes, and changing it drains connections.
+// So a policy or a route can change it only for the connection managers whose requests its author could route to their
+// own backends anyway.
 
 // upgradingRoutes tracks the routes of a Gateway whose policies allow HTTP upgrades. It identifies a connection manager
 // by its configName.
 type upgradingRoutes struct {
-	listeners map[record.Key][]*listener // by route: the listeners that accept the route
-	counts    map[string]int             // number of routes, by connection manager
-	dirty     map[string]*listener       // one listener of each manager that gained its first or lost its last route
+	listenersByRoute    map[record.Key][]*listener // by route: the listeners that accept the route
+	routeCountByManager map[string]int             // number of routes, by connection manager
+	dirty               map[string]*listener       // one listener of each manager that gained its first or lost its last route
 }
 
 func newUpgradingRoutes() upgradingRoutes {
@@ -31,36 +32,37 @@ func allowsUpgrades(a record.Attached) bool {
 		func(s record.Setting) bool { return s.Field == "upgrades" && s.Enabled() })
 }
 
-// placeUpgrades updates the upgrade counts for a route's new attachment. The route counts for every listener that
-// accepts it, even if another listener has taken the route's hostnames. Otherwise the owner of that other listener
-// could drain the connections of the accepting listeners.
+// placeUpgrades updates the number of routes that allow upgrades on each connection manager, after a route was attached
+// or detached. A route counts for every listener that accepts it, even if a more specific listener has taken the
+// route's hostnames. Otherwise, adding or removing that more specific listener would drain the connections of listeners
+// that belong to someone else.
 func (g *gateway) placeUpgrades(k record.Key, s *served, a *attachment) {
 	u := g.upgrading
-	before := u.listeners[k]
-	delete(u.listeners, k)
+	before := u.listenersByRoute[k]
+	delete(u.listenersByRoute, k)
 	if a != nil && s != nil && slices.ContainsFunc(s.route.Policies, allowsUpgrades) {
 		for _, o := range a.outcomes {
-			u.listeners[k] = append(u.listeners[k], o.taken...)
+			u.listenersByRoute[k] = append(u.listenersByRoute[k], o.taken...)
 		}
 	}
 	count := func(listeners []*listener, more int) {
 		for _, l := range listeners {
 			name := configName(g.fleet, l)
-			had := u.counts[name] > 0
-			tally(u.counts, name, more)
-			if had != (u.counts[name] > 0) {
+			had := u.routeCountByManager[name] > 0
+			tally(u.routeCountByManager, name, more)
+			if had != (u.routeCountByManager[name] > 0) {
 				u.dirty[name] = l
 			}
 		}
 	}
-	count(u.listeners[k], 1)
+	count(u.listenersByRoute[k], 1)
 	count(before, -1)
 }
 
 // ignoresUpgrades reports whether the connection manager of a listener ignores requests to upgrade to one of
 // envoy.Upgrades.
 func (g *gateway) ignoresUpgrades(l *listener) bool {
-	if !g.applies(format.IgnoredUpgrades) || g.upgrading.counts[configName(g.fleet, l)] > 0 {
+	if !g.applies(format.IgnoredUpgrades) || g.upgrading.routeCountByManager[configName(g.fleet, l)] > 0 {
 		return false
 	}
 	allows := func(policies []record.Attached, section string) bool {
@@ -100,7 +102,7 @@ func (g *gateway) flushUpgrades() {
 		for i := 0; set != nil && i < len(set.listeners); i++ {
 			if l := set.listeners[i]; l.id == was.id && l.Protocol == protocolHTTPS && l.served() {
 				g.unserveChains(l)
-				l.block, l.managers, _ = g.blockOf(l) // This cannot fail: gateway.check has built the chains before.
+				l.block, l.managers, _ = g.listenerSetChains(l) // This cannot fail: gateway.check has built the chains before.
 				g.serveChains(l)
 				g.dirtyPorts[l.port] = struct{}{}
 			}

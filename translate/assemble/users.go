@@ -12,8 +12,9 @@ import (
 // Each fleet tracks the backends that its Gateway refers to, and the State tracks the fleets that use each backend. So
 // handling a changed backend, or computing the status of its policy, visits no other fleets and no other backends.
 
-// refersTo reports whether a route, a listener filter or the tracer of a Gateway refers to a backend. A reference
-// counts even if no resource uses the backend, because the status of the backend's policies may explain why.
+// refersTo reports whether a route, a listener filter or the tracing settings of a Gateway refer to a backend. A
+// reference counts even if no Envoy resource uses the backend, because the status of the backend's policies may have to
+// explain why it is unused.
 func (g *gateway) refersTo(backend record.Key) bool {
 	t := g.record.Tracing
 	return len(g.backends[backend]) > 0 || g.named[backend] > 0 || t != nil && t.Collector == backend
@@ -28,14 +29,15 @@ func (g *gateway) allBackends() []record.Key {
 	return out
 }
 
-// countNamed adds more to each backend's count of the listener filters and L4 routes that name it.
-func (g *gateway) countNamed(backends []record.Key, more int) {
+// countNamed adjusts, for each backend, the number of listener filters and L4 routes that name it.
+func (g *gateway) countNamed(backends []record.Key, delta int) {
 	for _, b := range backends {
-		tally(g.named, b, more)
+		tally(g.named, b, delta)
 	}
 }
 
-// noteBackends updates a fleet's sets of backends, imports and servers, and the client certificates of these backends.
+// noteBackends updates, for the changed backends, the fleet's sets of used backends, ServiceImports, and authorization
+// servers and collectors. It also updates the reference counts of these backends' client certificates.
 func (f *fleet) noteBackends(d *changeSet, s *State) {
 	if d.all {
 		for _, k := range slices.AppendSeq(f.gateway.allBackends(), maps.Keys(f.backends)) {
@@ -43,7 +45,7 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 		}
 	}
 	for k := range d.backends {
-		f.countClientCert(f.backends[k], -1)
+		f.adjustClientCertCount(f.backends[k], -1)
 		delete(f.backends, k)
 		delete(f.imports, k)
 		if _, was := f.servers[k]; was {
@@ -54,7 +56,7 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 			continue
 		}
 		f.backends[k] = liveAs[record.Backend](s.entries[k].forFleet(f.name)).ClientKey()
-		f.countClientCert(f.backends[k], 1)
+		f.adjustClientCertCount(f.backends[k], 1)
 		if isImport(k) {
 			f.imports[k] = struct{}{}
 		}
@@ -64,21 +66,24 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 	}
 }
 
-func (f *fleet) countClientCert(secret *record.Key, more int) {
+func (f *fleet) adjustClientCertCount(secret *record.Key, delta int) {
 	if secret != nil {
-		tally(f.secrets, *secret, more)
+		tally(f.secrets, *secret, delta)
 		f.gateway.dirtySecrets[*secret] = struct{}{}
 	}
 }
 
-// indexUsers brings State.users up to date with a fleet that has been refreshed.
+// indexUsers updates State.users, the index from backends to the Gateways that refer to them, after a fleet has been
+// refreshed.
 func (s *State) indexUsers(f *fleet, d *changeSet, w *work) {
 	for k := range d.backends {
 		if _, now := f.backends[k]; now != s.users[k].Has(f.key) {
-			s.setUser(k, f.key, now, w)
+			s.setBackendUser(k, f.key, now, w)
 		}
 	}
-	if d.servers { // The statuses of the Gateway's policies depend on its servers: see withheldSettings.
+	// The status of a Gateway's policy lists the settings withheld from authorization servers and collectors: see
+	// withheldSettingProblems.
+	if d.servers {
 		s.markPoliciesOf(f.key, w)
 	}
 }
@@ -86,13 +91,14 @@ func (s *State) indexUsers(f *fleet, d *changeSet, w *work) {
 // unindexUsers removes a fleet from State.users.
 func (s *State) unindexUsers(f *fleet, w *work) {
 	for k := range f.backends {
-		s.setUser(k, f.key, false, w)
+		s.setBackendUser(k, f.key, false, w)
 	}
 }
 
-// setUser records whether a Gateway refers to a backend, and marks the policies that gain or lose an ancestor.
-func (s *State) setUser(backend, gateway record.Key, refers bool, w *work) {
-	target := targetOf(backend)
+// setBackendUser records whether a Gateway refers to a backend. It schedules a status update for the backend's
+// policies, whose status has an entry for each such Gateway.
+func (s *State) setBackendUser(backend, gateway record.Key, refers bool, w *work) {
+	target := backendTargetKey(backend)
 	if refers {
 		s.users.Add(backend, gateway)
 		s.used.Add(target, backend)
@@ -116,8 +122,9 @@ func (s *State) usersOf(backend record.Key) iter.Seq[*fleet] {
 	}
 }
 
-// targetOf returns the key that stands for all backends of the same object. Policies target that key.
-func targetOf(backend record.Key) record.Key {
+// backendTargetKey returns the key that stands for all backends of one object, such as all ports of a Service. Policies
+// target that key.
+func backendTargetKey(backend record.Key) record.Key {
 	backend.Name = backendref.TargetOf(backend.Name)
 	return backend
 }

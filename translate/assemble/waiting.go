@@ -7,7 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// waitingFor returns the message for a record that is waiting for the missing record k.
+// waitingFor returns the status message for a record that cannot be served until the record with the given key exists.
 func waitingFor(k record.Key) string {
 	kind, name := k.BackendObject()
 	switch source := backendref.Named(kind).Endpoints; {

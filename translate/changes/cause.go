@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// causeOf describes a change by its cause instead of by its many effects on Envoy's configuration. It returns nil if
-// the records do not reveal the cause.
+// causeOf compares two versions of a record, and returns what caused the change, such as an edited field or a policy,
+// instead of the many effects on Envoy's configuration. It returns nil if the records do not reveal the cause.
 func causeOf(kind record.Kind, before, after []byte) []Difference {
 	switch kind {
 	case record.KindRoute:
@@ -54,13 +54,13 @@ func listenerOwnerCause(a, b listenerOwner) []Difference {
 	return append(out, differingProblems(problemLeaves(a.allProblems()), problemLeaves(b.allProblems()))...)
 }
 
-// fleetTree returns the merged spec of the EnvoyFleets of a Gateway, or nil.
+// fleetTree returns the merged spec of a Gateway's EnvoyFleets as decoded JSON, or nil if there is none.
 func fleetTree(i *record.Infrastructure) any {
 	var fields map[string]any
 	if i == nil || json.Unmarshal([]byte(i.Parameters), &fields) != nil || len(fields) == 0 {
 		return nil
 	}
-	return spellOutZeros(fields)
+	return stringifyZeroValues(fields)
 }
 
 func (l listenerOwner) allProblems() []record.Problem {
@@ -73,8 +73,9 @@ func (l listenerOwner) allProblems() []record.Problem {
 	return out
 }
 
-// routeCause returns the author's edits to a route. If there are none, it returns the problems that a change to another
-// object caused or solved. In both cases it also names the policies that changed.
+// routeCause returns the edits to a route's spec between two versions. If there are none, it returns the route's
+// problems that appeared or disappeared because another object changed. In both cases it also names the policies that
+// changed.
 func routeCause(a, b record.Route) []Difference {
 	policies := policyCause(a.Policies, b.Policies, !reflect.DeepEqual(a.Rules, b.Rules))
 	var specA, specB any

@@ -25,7 +25,7 @@ const (
 	OfPolicy      = "OfPolicy" // an AccessPolicy or a TrafficPolicy was added, removed or changed
 )
 
-// String returns the line.
+// String returns the difference as one line of text: its path, if any, and its Text.
 func (d Difference) String() string {
 	if d.Path == "" {
 		return d.Text
@@ -33,7 +33,7 @@ func (d Difference) String() string {
 	return d.Path + ": " + d.Text
 }
 
-// Lines returns the line of each difference.
+// Lines returns each difference as one line of text.
 func Lines(all []Difference) (out []string) {
 	for _, d := range all {
 		out = append(out, d.String())

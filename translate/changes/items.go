@@ -22,7 +22,8 @@ func differingItems(path string, a, b []any) (out []Difference) {
 		for ; j < next[1]; j++ {
 			out = append(out, added(fmt.Sprintf("%s[%d]", path, j), summarizeItem(b[j])))
 		}
-		if i < len(a) { // Aligned items may still differ in the details of a problem.
+		// Items that count as equal for the alignment may still differ in a problem's code, cause or field.
+		if i < len(a) {
 			out = append(out, differences(fmt.Sprintf("%s[%d]", path, j), a[i], b[j])...)
 		}
 		i, j = i+1, j+1
@@ -78,14 +79,16 @@ func summarizeItem(item any) string {
 	return "(" + strings.Join(values, ", ") + ")"
 }
 
-// defaultValues lists the defaults that the API server fills in. They do not help to identify an item.
-var defaultValues = []string{"group gateway.networking.k8s.io", "kind Gateway", "kind Service", "weight 1",
+// apiServerDefaults lists the defaults that the API server fills in. They do not help to identify an item.
+var apiServerDefaults = []string{"group gateway.networking.k8s.io", "kind Gateway", "kind Service", "weight 1",
 	"type PathPrefix", "type Exact"}
 
-// identifyingFields lists the fields that come first in the summary of an item. The most useful field is last.
+// identifyingFields lists the fields that come first in the summary of an item. The later a field is in this list, the
+// earlier it appears in the summary.
 var identifyingFields = []string{"protocol", "port", "hostname", "match", "matches", "name"}
 
-// leafValues returns the values below a field, each prefixed with the last two parts of its path.
+// leafValues returns the scalar values in a decoded JSON field, each prefixed with the names of its own field and of
+// that field's parent. It omits the API server's defaults.
 func leafValues(parent, name string, v any) (out []string) {
 	switch v := withoutEmpty(v).(type) {
 	case nil:
@@ -105,7 +108,7 @@ func leafValues(parent, name string, v any) (out []string) {
 		if shown(v) != "" {
 			value += " " + shown(v)
 		}
-		if !slices.Contains(defaultValues, value) {
+		if !slices.Contains(apiServerDefaults, value) {
 			out = append(out, strings.TrimPrefix(parent+"."+value, "."))
 		}
 	}

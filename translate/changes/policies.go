@@ -9,35 +9,36 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A policy is compiled into the records of its targets. The history shows an edit to a policy only once, as a change of
-// the policy. The changes of its targets name the policy as their cause.
+// A policy is compiled into the records of its targets, so editing it changes these records too. The history shows the
+// edited fields only once, in the policy's entry. The entries of its targets just name the policy as their cause.
 
-// policyTree returns the tree to compare for a policy: its spec if the record has one, or else the whole record.
+// policyTree returns the decoded JSON by which versions of a policy are compared: its spec and its problems if the
+// record has a spec, or else the whole record.
 func policyTree(p record.Policy) (any, error) {
 	var fields map[string]any
 	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
 		return asTree(p)
 	}
 	fields["problems"] = problemLeaves(p.Problems)
-	return spellOutZeros(fields), nil
+	return stringifyZeroValues(fields), nil
 }
 
-// spellOutZeros turns booleans and empty objects into strings, so that false and {} are not dropped as empty. In a
-// policy they are settings, and differ from an omitted field.
-func spellOutZeros(v any) any {
+// stringifyZeroValues turns the booleans and empty objects in decoded JSON into strings, so that the comparison does
+// not drop false and {} as empty. In a policy these values are settings, and differ from an omitted field.
+func stringifyZeroValues(v any) any {
 	switch v := v.(type) {
 	case bool:
 		return text(v)
 	case []any:
 		for i := range v {
-			v[i] = spellOutZeros(v[i])
+			v[i] = stringifyZeroValues(v[i])
 		}
 	case map[string]any:
 		if len(v) == 0 {
 			return "{}"
 		}
 		for name := range v {
-			v[name] = spellOutZeros(v[name])
+			v[name] = stringifyZeroValues(v[name])
 		}
 	}
 	return v
@@ -71,8 +72,9 @@ func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Diffe
 			continue
 		}
 		a := before[at]
-		// The same version of a policy can have different texts: after a release rewords them, or after the ConfigMap
-		// of a RouteFilter changes.
+		// The descriptions of settings can differ although the policy's version is the same: a release may have
+		// reworded them, or the ConfigMap of a RouteFilter has changed. Only the second case is a real change, and it
+		// also changes the compiled rules.
 		textsCount := a.Policy != b.Policy || rulesDiffer && !record.HasTargets(b.Policy.Kind)
 		edits := differences("", settingsTree(a), settingsTree(b))
 		edits = slices.DeleteFunc(edits, func(d Difference) bool {
@@ -116,8 +118,8 @@ func compiledSettings(a record.Attached) (out string) {
 	return out
 }
 
-// withPolicies replaces the policies in the tree of a record with their names and settings. Their compiled form differs
-// between member clusters, and tells a reader nothing.
+// withPolicies replaces the compiled policies in a record's decoded JSON with their names and settings. The compiled
+// form differs between member clusters, and tells a reader nothing.
 func withPolicies(tree any, policies []record.Attached) any {
 	fields, ok := tree.(map[string]any)
 	if !ok {
@@ -139,9 +141,9 @@ func withPolicies(tree any, policies []record.Attached) any {
 	return fields
 }
 
-// portableSettings returns the settings of a record's policies for a comparison between member clusters, where object
-// versions mean nothing. rules is the portable tree of the compiled rules. The settings of a RouteFilter are compared
-// by the rules that it applies to.
+// portableSettings returns the settings of a record's policies in a form that can be compared between member clusters,
+// whose object versions are unrelated. rules holds the route's compiled rules in such a form. For a RouteFilter, the
+// comparison uses hashes of the compiled rules that it applies to, instead of the values of its settings.
 func portableSettings(policies []record.Attached, rules []any) (out []any) {
 	for _, a := range policies {
 		for _, s := range a.Settings {
@@ -161,7 +163,8 @@ func portableSettings(policies []record.Attached, rules []any) (out []any) {
 	return out
 }
 
-// withoutPolicyFilters removes the filters of policies from the tree of a match, and keeps the rule's own filters.
+// withoutPolicyFilters removes the filter configurations that come from policies from the decoded JSON of a match's
+// Envoy route. It keeps the rule's own filters.
 func withoutPolicyFilters(match map[string]any, r *record.Route, rule int) {
 	all, _ := match["typedPerFilterConfig"].(map[string]any)
 	if len(r.Policies) == 0 || all == nil {

@@ -17,8 +17,9 @@ type Keys map[string]string
 // HashKeys is like ReadKeys, but fails if a key cannot be used.
 func HashKeys(data map[string][]byte) (Keys, error) { return failIfSkipped(ReadKeys(data)) }
 
-// ReadKeys returns the Keys for the data of a Secret, and an error for each key that it skips. It trims white space
-// around a key. A key that several clients share is valid for none of them, because it does not identify the caller.
+// ReadKeys hashes the API keys in the data of a Secret, which maps client names to keys. It trims white space around an
+// API key, and returns an error in skipped for each unusable one. An API key that several clients share is valid for
+// none of them, because it does not identify the caller.
 func ReadKeys(data map[string][]byte) (_ Keys, skipped []error, _ error) {
 	switch {
 	case len(data) == 0:
@@ -28,7 +29,7 @@ func ReadKeys(data map[string][]byte) (_ Keys, skipped []error, _ error) {
 	}
 	out, first := Keys{}, Keys{}
 	for _, client := range slices.Sorted(maps.Keys(data)) {
-		key := strings.TrimFunc(decodeText(data[client]), isBlank)
+		key := strings.TrimFunc(decodeText(data[client]), isSpaceOrBOM)
 		switch hash, err := hashKey(key), checkKey(client, key); {
 		case err != nil:
 			skipped = append(skipped, err)
@@ -68,7 +69,7 @@ func hashKey(key string) string {
 // does not reveal keys.
 func (k Keys) Client(key string) string { return k[hashKey(key)] }
 
-// Bytes returns the form that ParseKeys reads.
+// Bytes returns the hashes and client names as JSON, which ParseKeys reads.
 func (k Keys) Bytes() []byte {
 	text, _ := json.Marshal(k) // Marshalling a map of strings cannot fail.
 	return text

@@ -1,6 +1,6 @@
 // Package credential parses passwords and API keys for the compiler and for the agent that runs beside Envoy. It
-// defines the settings of their auth checks, and the form in which the credentials are encrypted. No error from this
-// package quotes a password, a hash or a key.
+// defines the settings of the agent's Basic and API key checks, and how credentials are serialized before they are
+// encrypted. No error from this package quotes a password, a hash or a key.
 package credential
 
 // These are the names of the auth checks, for envoy.Question.
@@ -11,10 +11,11 @@ const (
 
 // Settings configures CheckBasic and CheckAPIKey. Header names are in lower case.
 type Settings struct {
-	// Policy is the key in the dynamic metadata of ext_authz that receives the name of the user or client.
+	// Policy is the key under which the agent stores the authenticated user's or client's name in the dynamic metadata
+	// of ext_authz.
 	Policy  string   `json:"policy"`
 	Header  string   `json:"header,omitempty"`  // request header that also receives that name; optional
-	Forward bool     `json:"forward,omitempty"` // the credentials stay in the request
+	Forward bool     `json:"forward,omitempty"` // the backend receives the credentials; otherwise they are removed
 	Realm   string   `json:"realm,omitempty"`   // realm for CheckBasic; it needs no escaping
 	From    []Source `json:"from,omitempty"`    // where CheckAPIKey looks for the key
 }
@@ -29,7 +30,7 @@ type Source struct {
 // These limits apply to each policy, because every proxy of the policy's Gateways keeps the credentials in memory.
 const (
 	MaxEntries   = 5000 // users or API keys
-	MaxLength    = 255  // bytes of a user's name or a password, as in Apache's htpasswd
+	MaxLength    = 255  // bytes in a user name or in a password, as in Apache's htpasswd
 	maxFileBytes = 512 << 10
 	maxKeyBytes  = 1024
 )

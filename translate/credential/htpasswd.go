@@ -31,9 +31,9 @@ func (h Hash) Matches(password string) bool {
 	return len(password) <= MaxLength && h.decoded.MatchesPassword(password)
 }
 
-// hashSchemes lists the supported password hashes. It has full patterns, because the library checks little more than
-// the prefix. A pattern's capture group is the cost, which is bounded because any client can make a proxy compute the
-// hash.
+// hashSchemes lists the supported kinds of password hashes. Each pattern matches a whole hash, because the htpasswd
+// library checks little more than the prefix. A pattern's capture group is the cost, which is bounded because any
+// client can make a proxy compute the hash.
 var hashSchemes = []struct {
 	pattern          *regexp.Regexp
 	decode           htpasswd.PasswdParser
@@ -65,7 +65,7 @@ func ReadUsers(file []byte) (_ Users, skipped []error, _ error) {
 	out, seen, number := Users{}, map[string]bool{}, 0
 	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decodeText(file))) {
 		number++
-		line = strings.TrimFunc(line, isBlank)
+		line = strings.TrimFunc(line, isSpaceOrBOM)
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -96,8 +96,8 @@ func decodeText(file []byte) string {
 	return string(file)
 }
 
-// isBlank reports whether r is white space or a byte order mark. Concatenated files have such marks in the middle.
-func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' }
+// isSpaceOrBOM reports whether r is white space or a byte order mark. Concatenated files have such marks in the middle.
+func isSpaceOrBOM(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' }
 
 func parseUser(line string) (name string, _ Hash, _ error) {
 	name, rest, ok := strings.Cut(line, ":")
@@ -145,6 +145,7 @@ func (u Users) Bytes() []byte {
 	for _, name := range slices.Sorted(maps.Keys(u)) {
 		out.WriteString(name + ":" + u[name].Text + "\n")
 	}
-	// Without the final newline, the result is never longer than the original, which may be at the size limit.
+	// Drop the final newline, so that the result is never longer than the original file. That file may be exactly at
+	// the size limit, and the result must parse again.
 	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
 }

@@ -14,8 +14,9 @@ import (
 // AgentCluster is the static cluster that leads to the agent, the program beside Envoy. It speaks HTTP/2.
 const AgentCluster = "fleetgate_agent"
 
-// QuestionHeader is the gRPC metadata key that holds a Question. Context extensions cannot be used in a filter slot,
-// because ext_authz reads them from the route's configuration of the slot itself.
+// QuestionHeader is the gRPC metadata key that holds a Question. The context extensions of ext_authz cannot carry it:
+// ext_authz reads them from its per-route configuration, and in a filter slot that configuration belongs to the
+// enclosing composite filter.
 const QuestionHeader = "fleetgate-question"
 
 // Question describes the auth check that the agent runs for each request. It contains nothing secret.
@@ -23,8 +24,9 @@ type Question struct {
 	Check       string          `json:"check"`                 // the name of one of the agent's checkers
 	Credentials string          `json:"credentials,omitempty"` // the name of a secret in SDS
 	Settings    json.RawMessage `json:"settings,omitempty"`    // the type of the settings depends on Check
-	// Shortcut is the key in resource.ShortcutNamespace under which the Lua fast path may have stored a cache entry (a
-	// ticket) for the answer. It is empty if the check has no fast path.
+	// Shortcut is the key, in the dynamic metadata namespace resource.ShortcutNamespace, under which the Lua filter
+	// that caches auth results may have stored a cache entry for the agent's answer. It is empty if the check's results
+	// are not cached.
 	Shortcut string `json:"shortcut,omitempty"`
 }
 
@@ -42,7 +44,8 @@ func AskAgent(q Question, headers ...string) (*authzv3.ExtAuthz, error) {
 		TransportApiVersion: corev3.ApiVersion_V3,
 		StatusOnError:       &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		AllowedHeaders:      anyOf(append([]string{":path"}, headers...)), // an empty list means all headers
-		EncodeRawHeaders:    true,                                         // or Envoy replaces invalid UTF-8
+		// otherwise Envoy replaces invalid UTF-8 in header values
+		EncodeRawHeaders: true,
 		Services: &authzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
 			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{
 				EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: AgentCluster}},

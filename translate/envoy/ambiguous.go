@@ -11,19 +11,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// ambiguousFilter is the name of the HTTP filter that answers 403 to a request that servers could interpret in two
+// ambiguousRequestFilterName is the name of the HTTP filter that answers 403 to a request that servers could interpret in two
 // ways.
-const ambiguousFilter = "fleetgate.filters.http.ambiguous"
+const ambiguousRequestFilterName = "fleetgate.filters.http.ambiguous"
 
-// ambiguousFilterConfig returns the configuration of ambiguousFilter. The filter denies everything, and unambiguous
-// requests skip it. That costs a request half as much as conditions inside the filter would.
+// ambiguousFilterConfig returns the configuration of ambiguousRequestFilterName: an RBAC filter that denies everything,
+// wrapped in a matcher that skips it for unambiguous requests. Per request, that costs half as much as testing the same
+// conditions inside the RBAC filter.
 func ambiguousFilterConfig() *anypb.Any {
 	method := func(name string) *predicate {
 		return requestHeaderMatches(":method",
 			&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: name}})
 	}
 	offers := func(protocols ...string) *predicate {
-		return requestHeaderMatches("upgrade", exactMatchers(protocols)...)
+		return requestHeaderMatches("upgrade", exactIgnoreCaseMatchers(protocols)...)
 	}
 	plain := andPredicate(
 		requestHeaderMatches(":authority", fullRegexMatcher(oneform.Host)),
@@ -41,10 +42,10 @@ func ambiguousFilterConfig() *anypb.Any {
 	})
 }
 
-// sanitizeConnection reduces the Connection header to the token Upgrade. Envoy removes that header from all requests
-// except upgrades. A proxy behind Envoy would remove any other header that Connection names, such as a header that
-// authentication has set.
-var sanitizeConnection = appendChange(&corev3.HeaderValueOption{
+// sanitizeConnectionMutation overwrites the Connection header with the single token Upgrade. Only upgrade requests
+// still have that header, because Envoy removes it from all others. Without this, a client could list a header in
+// Connection, such as one that authentication sets, and a proxy behind Envoy would remove the listed header.
+var sanitizeConnectionMutation = appendChange(&corev3.HeaderValueOption{
 	Header:       &corev3.HeaderValue{Key: "connection", Value: "Upgrade"},
 	AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS})
 

@@ -12,8 +12,9 @@ import (
 
 // This file configures the clusters of servers that Envoy calls by itself, such as authorization servers.
 
-// BalancesByRequest reports whether a patch chooses endpoints only by the headers of a request. A hash of the client's
-// address needs the client's connection, and so does a hash that sets a cookie.
+// BalancesByRequest reports whether the load balancing in a cluster patch works without a client connection, because it
+// hashes at most a header, a query parameter or an existing cookie. Hashing the client's address needs the connection,
+// and so does generating a cookie.
 func BalancesByRequest(patch []byte) bool {
 	var p clusterv3.Cluster
 	if proto.Unmarshal(patch, &p) != nil {
@@ -30,7 +31,8 @@ func BalancesByRequest(patch []byte) bool {
 }
 
 // AskAgain is the retry policy for an authorization server. An auth check has no side effects, whatever the client's
-// method is. So an unanswered check is retried, on another endpoint if possible. Any answer is final, even an error.
+// HTTP method is. So an unanswered check is retried, on another endpoint if possible. Any answer is final, even an
+// error.
 var AskAgain = &routev3.RetryPolicy{
 	RetryOn:                       "reset,connect-failure,refused-stream",
 	NumRetries:                    wrapperspb.UInt32(2),
@@ -38,9 +40,10 @@ var AskAgain = &routev3.RetryPolicy{
 	HostSelectionRetryMaxAttempts: hostAttempts,
 }
 
-// luaDropHopHeaders removes the headers that a response's Connection header names (RFC 9110, section 7.6.1), because
-// ext_authz would copy them. It also makes ext_authz remove them from the request: the backend expects the server's
-// value in these headers, and must not get the client's value instead.
+// luaDropHopHeaders removes the headers that the Connection header of an authorization server's response names (RFC
+// 9110, section 7.6.1), because ext_authz would copy them into the client's request. It also makes ext_authz remove
+// headers with these names from that request: the backend trusts them to come from the authorization server, and must
+// not get the client's values instead.
 const luaDropHopHeaders = `  for name in (headers:get("connection") or ""):lower():gmatch("[^,%s]+") do
     if name:match("^%w") and name ~= "connection" and name ~= "keep-alive" and name ~= "content-length"
         and name ~= "transfer-encoding" and headers:get(name) then
@@ -50,9 +53,9 @@ const luaDropHopHeaders = `  for name in (headers:get("connection") or ""):lower
   end
 `
 
-// luaJoinLines joins the lines of each header in a 2xx response (RFC 9110, section 5.3), because ext_authz copies only
+// luaJoinRepeatedHeaders joins the lines of each header in a 2xx response (RFC 9110, section 5.3), because ext_authz copies only
 // the last line. Set-Cookie cannot be joined, and the client gets all its lines anyway.
-const luaJoinLines = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
+const luaJoinRepeatedHeaders = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
   local lines = {}
   for name, value in pairs(headers) do
     lines[name] = lines[name] or {}
@@ -68,7 +71,7 @@ const luaJoinLines = `  if headers:get(":status"):sub(1, 1) ~= "2" then return e
 // WithoutHopHeaders is a patch for the cluster of an HTTP authorization server. It drops hop-by-hop headers from
 // responses. WithJoinedLines does the same, and also joins the lines of repeated headers.
 var WithoutHopHeaders, WithJoinedLines = luaResponsePatch(luaDropHopHeaders),
-	luaResponsePatch(luaDropHopHeaders + luaJoinLines)
+	luaResponsePatch(luaDropHopHeaders + luaJoinRepeatedHeaders)
 
 // luaResponsePatch returns a cluster patch that runs Lua statements on the headers of each response.
 func luaResponsePatch(statements string) []byte {

@@ -16,19 +16,19 @@ type Case struct {
 	condition *xdsmatcherv3.Matcher_MatcherList_Predicate
 }
 
-// IfGRPC skips a slot for gRPC and gRPC-Web.
+// IfGRPC returns a Case that makes a slot do nothing for gRPC and gRPC-Web requests.
 func IfGRPC() Case {
 	return Case{condition: requestHeaderMatches("content-type",
 		&xdsmatcherv3.StringMatcher{MatchPattern: &xdsmatcherv3.StringMatcher_Prefix{Prefix: grpcContentTypePrefix}})}
 }
 
-// IfUpgrade skips a slot for HTTP upgrades. The connection manager has removed the Upgrade header from all other
-// requests.
+// IfUpgrade returns a Case that makes a slot do nothing for HTTP upgrades. Testing the Upgrade header is enough,
+// because the connection manager has removed it from all other requests.
 func IfUpgrade() Case {
-	return Case{condition: requestHeaderMatches("upgrade", exactMatchers(append([]string{websocket}, Upgrades...))...)}
+	return Case{condition: requestHeaderMatches("upgrade", exactIgnoreCaseMatchers(append([]string{websocket}, Upgrades...))...)}
 }
 
-// IfAccepts runs filters for requests whose Accept-Encoding names an encoding.
+// IfAccepts returns a Case that runs the filters for requests whose Accept-Encoding names the given encoding.
 func IfAccepts(encoding string, filters ...proto.Message) Case {
 	return Case{Filters: filters, condition: requestHeaderMatches("accept-encoding", &xdsmatcherv3.StringMatcher{
 		IgnoreCase: true, MatchPattern: &xdsmatcherv3.StringMatcher_Contains{Contains: encoding}})}
@@ -68,7 +68,7 @@ func ByStatus(all []OnStatus) (*xdsmatcherv3.Matcher, error) {
 			return nil, err
 		}
 		list.Matchers = append(list.Matchers, &xdsmatcherv3.Matcher_MatcherList_FieldMatcher{
-			Predicate: inputMatches(&matcherv3.HttpResponseStatusCodeMatchInput{}, exactMatchers(s.Codes)),
+			Predicate: inputMatches(&matcherv3.HttpResponseStatusCodeMatchInput{}, exactIgnoreCaseMatchers(s.Codes)),
 			OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
 				Action: &xdscorev3.TypedExtensionConfig{Name: "status", TypedConfig: action}}},
 		})
@@ -76,7 +76,7 @@ func ByStatus(all []OnStatus) (*xdsmatcherv3.Matcher, error) {
 	return &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: list}}, nil
 }
 
-func exactMatchers(values []string) (out []*xdsmatcherv3.StringMatcher) {
+func exactIgnoreCaseMatchers(values []string) (out []*xdsmatcherv3.StringMatcher) {
 	for _, v := range values {
 		out = append(out, &xdsmatcherv3.StringMatcher{IgnoreCase: true,
 			MatchPattern: &xdsmatcherv3.StringMatcher_Exact{Exact: v}})

@@ -8,13 +8,14 @@ import (
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 )
 
-// healthCheckSocketName selects the transport socket for health checks. It has no slash, so it differs from the name of
-// every backend.
+// healthCheckSocketName is the name of the transport socket match for health checks. The cluster's other matches are
+// named after backends, whose names contain a slash, so this name cannot collide with them.
 const healthCheckSocketName = "health-check"
 
 // CheckOverTLS makes the health check of an L4 cluster use TLS, although the cluster passes connections through
 // unchanged. Call it after Tune. Like the kubelet, the check does not verify the certificate: it sends nothing secret,
-// and clients verify for themselves. proxy is the patch of a ProxySocket, or nil. A TCP health check stays unchanged.
+// and clients verify for themselves. proxy is the cluster patch that enables the PROXY protocol (see ProxySocket), or
+// nil. A TCP health check stays unchanged.
 func CheckOverTLS(c *clusterv3.Cluster, proxy []byte) error {
 	if len(c.HealthChecks) == 0 || c.HealthChecks[0].GetTcpHealthCheck() != nil {
 		return nil

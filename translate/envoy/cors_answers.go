@@ -23,14 +23,14 @@ func (c CrossOrigin) ResponseHeaders() (out []*corev3.HeaderValueOption) {
 	return out
 }
 
-func (c CrossOrigin) responseHeadersIf(sent string, tests []string) (out []*corev3.HeaderValueOption) {
+func (c CrossOrigin) responseHeadersIf(originExpr string, tests []string) (out []*corev3.HeaderValueOption) {
 	allowed := "'origin' in request.headers && (" + strings.Join(tests, " || ") + ")"
 	add := func(name, value string) {
 		value = fmt.Sprintf("%%CEL(%s ? %s : '')%%", allowed, value)
 		out = append(out, &corev3.HeaderValueOption{AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
 			Header: &corev3.HeaderValue{Key: name, Value: value}})
 	}
-	add("access-control-allow-origin", sent)
+	add("access-control-allow-origin", originExpr)
 	if c.Credentials {
 		add("access-control-allow-credentials", "'true'")
 	}
@@ -40,19 +40,20 @@ func (c CrossOrigin) responseHeadersIf(sent string, tests []string) (out []*core
 	return out
 }
 
-// originCondition returns a CEL condition that matches the same origins as the function origin. It avoids that
-// function's regular expression, because Envoy allows only small ones in CEL.
-func originCondition(sent, allowed string) string {
+// originCondition returns a CEL condition that compares the request's Origin header with an allowed origin, which may
+// have a wildcard. It accepts the same values as the matcher that origin() builds, but avoids that matcher's regular
+// expression, because Envoy allows only small ones in CEL.
+func originCondition(originExpr, allowed string) string {
 	before, after, wild := strings.Cut(allowed, "*")
 	switch {
 	case !wild:
-		return sent + " == " + celString(allowed)
+		return originExpr + " == " + celString(allowed)
 	case allowed == "*":
 		return "true"
 	}
-	test := fmt.Sprintf("%[1]s.startsWith(%[2]s) && %[1]s.endsWith(%[3]s)", sent, celString(before), celString(after))
+	test := fmt.Sprintf("%[1]s.startsWith(%[2]s) && %[1]s.endsWith(%[3]s)", originExpr, celString(before), celString(after))
 	if after == "" { // The wildcard must not match a port.
-		test += " && !" + sent + ".matches(':[0-9]')"
+		test += " && !" + originExpr + ".matches(':[0-9]')"
 	}
 	return test
 }

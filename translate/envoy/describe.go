@@ -10,24 +10,25 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Applications that used to run behind nginx read the client's address and the requested URL from certain headers.
-// Envoy removes incoming headers with these names before anything reads the request. HeadersFilter sets them later,
-// because only then does Envoy know the client's address and the scheme.
+// Applications that used to run behind nginx read the client's address and the requested URL from headers such as
+// X-Real-IP and X-Scheme. Envoy removes incoming headers with these names before anything reads the request.
+// HeadersFilter sets them in a later step, when Envoy has determined the client's address and the scheme.
 
-// gatewayOnlyHeaders matches the headers of Edge.SetForwarded that not even a trusted proxy may set.
-const gatewayOnlyHeaders = "x[-_](real[-_]ip|scheme|forwarded[-_]scheme|original[-_]forwarded[-_](for|host))"
+// gatewayOnlyHeaderPattern matches those of the headers added for Edge.SetForwarded that only the Gateway may set. They
+// are removed even from the requests of a trusted proxy.
+const gatewayOnlyHeaderPattern = "x[-_](real[-_]ip|scheme|forwarded[-_]scheme|original[-_]forwarded[-_](for|host))"
 
-// underscoreForwardedHeaders matches the X-Forwarded headers with an underscore in their prefix. Envoy does not read
+// underscoreForwardedPattern matches the X-Forwarded headers with an underscore in their prefix. Envoy does not read
 // these spellings.
-const underscoreForwardedHeaders = "x_forwarded[-_].+|x-forwarded_.+"
+const underscoreForwardedPattern = "x_forwarded[-_].+|x-forwarded_.+"
 
-// originHeadersExceptXFF matches the remaining originHeaders, except X-Forwarded-For. The pattern is long because RE2
-// has no negation.
+// originHeadersExceptXFF matches the headers in originHeaders, except X-Forwarded-For and the spellings that
+// underscoreForwardedPattern matches. The pattern is long because RE2 has no negation.
 const originHeadersExceptXFF = "x-forwarded-([!-eg-~][!-~]*|f([!-np-~][!-~]*)?|fo([!-qs-~][!-~]*)?|for[!-~]+)|" +
 	"x[-_]real[-_]ip|forwarded"
 
-// forwardedHeaderValues lists the headers that HeadersFilter adds. The filter keeps a host and a port that a trusted
-// proxy has sent.
+// forwardedHeaderValues lists the headers that HeadersFilter adds unless the request has them. So an X-Forwarded-Host
+// or X-Forwarded-Port from a trusted proxy is kept.
 var forwardedHeaderValues = []*corev3.HeaderValue{
 	{Key: "x-real-ip", Value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"},
 	{Key: "x-forwarded-host", Value: "%REQ(:authority)%"},
@@ -37,7 +38,8 @@ var forwardedHeaderValues = []*corev3.HeaderValue{
 	{Key: "x-scheme", Value: "%REQ(x-forwarded-proto)%"},
 }
 
-// trustsPeer reports whether connections come from trusted proxies.
+// trustsPeer reports whether the Gateway is configured to trust proxies in front of it, by address range or by number
+// of hops.
 func (e Edge) trustsPeer() bool { return len(e.TrustedRanges) > 0 || e.TrustedHops > 0 }
 
 func removeMatching(names string) *mutationv3.HeaderMutation {
@@ -50,12 +52,13 @@ func addIfAbsent(h *corev3.HeaderValue) *mutationv3.HeaderMutation {
 	return appendChange(&corev3.HeaderValueOption{Header: h, AppendAction: corev3.HeaderValueOption_ADD_IF_ABSENT})
 }
 
-// screenOrigin returns the early header mutations for OnlyAddress and SetForwarded. They run after the origin headers
-// of untrusted clients are removed, so they copy only the headers of trusted proxies. Each regular expression has its
-// own mutation, because Envoy limits the size of an expression.
+// screenOrigin returns the early header mutations for OnlyAddress and SetForwarded. They remove forwarding headers, and
+// copy X-Forwarded-For and X-Forwarded-Host to X-Original-Forwarded-*. The forwarding headers of untrusted clients have
+// been removed by then, so only values from trusted proxies are copied. Each regular expression has its own mutation,
+// because Envoy limits the size of an expression.
 func (e Edge) screenOrigin() (out []*mutationv3.HeaderMutation) {
 	if e.trustsPeer() && (e.OnlyAddress || e.SetForwarded) {
-		out = append(out, removeMatching(underscoreForwardedHeaders))
+		out = append(out, removeMatching(underscoreForwardedPattern))
 	}
 	if e.trustsPeer() && e.OnlyAddress {
 		out = append(out, removeMatching(originHeadersExceptXFF))
@@ -64,7 +67,7 @@ func (e Edge) screenOrigin() (out []*mutationv3.HeaderMutation) {
 		}
 	}
 	if e.SetForwarded {
-		out = append(out, removeMatching(gatewayOnlyHeaders))
+		out = append(out, removeMatching(gatewayOnlyHeaderPattern))
 	}
 	if e.SetForwarded && e.trustsPeer() {
 		out = append(out,
@@ -74,11 +77,11 @@ func (e Edge) screenOrigin() (out []*mutationv3.HeaderMutation) {
 	return out
 }
 
-// describeRequests applies KeepRequestID to a connection manager, and the part of SetForwarded that screenOrigin does
-// not cover.
+// describeRequests makes a connection manager add the headers in forwardedHeaderValues if SetForwarded is set, and keep
+// the incoming X-Request-Id if KeepRequestID is set.
 func (e Edge) describeRequests(m *hcmv3.HttpConnectionManager) {
 	if e.SetForwarded {
-		config := headersFilter()
+		config := headersFilterConfig()
 		for _, h := range forwardedHeaderValues {
 			config.Mutations.RequestMutations = append(config.Mutations.RequestMutations, addIfAbsent(h))
 		}

@@ -11,8 +11,9 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 )
 
-// DirectoryListener returns a marshalled internal Listener, which has no socket. It answers requests from the
-// RouteConfiguration with the same name. It has no access log, because the listener that received the request logs it.
+// DirectoryListener returns a marshalled internal Listener, which has no socket. It answers the requests for hosts that
+// the listener of the client's connection does not serve, using the RouteConfiguration with its own name. It has no
+// access log, because the listener that received the request logs it.
 func DirectoryListener(name string) ([]byte, error) {
 	chain, err := HTTPChain("http", &hcmv3.HttpConnectionManager{
 		StatPrefix:     "directory",
@@ -41,8 +42,8 @@ func DirectoryCluster(name string) ([]byte, error) {
 		ClusterName: name, Endpoints: []*endpointv3.LocalityLbEndpoints{{LbEndpoints: []*endpointv3.LbEndpoint{only}}}}})
 }
 
-// DirectoryRoute returns a marshalled Route that sends all requests to a DirectoryCluster. It matches only in an Envoy
-// whose runtime sets key to 100.
+// DirectoryRoute returns a marshalled Route that sends all requests to a DirectoryCluster. The route matches only in an
+// Envoy that has the given runtime key set to 100 (percent).
 func DirectoryRoute(name, key string) ([]byte, error) {
 	match := PrefixPath("/")
 	match.RuntimeFraction = &corev3.RuntimeFractionalPercent{RuntimeKey: key, DefaultValue: &typev3.FractionalPercent{}}

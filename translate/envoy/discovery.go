@@ -14,8 +14,8 @@ import (
 
 // Envoy accepts a listener only as a whole, and decodes, validates and hashes all its filter chains on every change.
 // The connection manager makes up nine tenths of a chain. So a port with thousands of chains refers to the managers by
-// name instead of inlining them, and Envoy fetches each manager once (ECDS). Fetching whole chains (FCDS) would be even
-// cheaper, but can crash Envoy 1.40.
+// name instead of inlining them, and Envoy fetches each manager once, as an extension config (ECDS). Fetching whole
+// filter chains separately (FCDS) would be even cheaper, but can crash Envoy 1.40.
 
 const managerTypeURL = "type.googleapis.com/" +
 	"envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager"
@@ -33,9 +33,9 @@ func ManagerSettings(m *hcmv3.HttpConnectionManager) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(settings)
 }
 
-// ManagerExtension returns the pieces of a marshalled TypedExtensionConfig that holds a connection manager for the
-// named RouteConfiguration. One piece is settings, the result of ManagerSettings, so all extensions can share these
-// bytes.
+// ManagerExtension returns a marshalled TypedExtensionConfig that holds a connection manager for the named
+// RouteConfiguration. settings is a result of ManagerSettings. The result is split into pieces to be concatenated, and
+// settings is one of them, so that many extensions can share its memory.
 func ManagerExtension(name string, settings []byte, routeConfig string) ([][]byte, error) {
 	rds, err := Marshal(&hcmv3.Rds{ConfigSource: ads(), RouteConfigName: routeConfig})
 	routes := appendBytes(nil, managerRDSField, rds)
@@ -63,10 +63,10 @@ func DiscoveredChain(name string, serverNames, secrets []string, clients *Client
 	return secure(chain, serverNames, secrets, clients)
 }
 
-// TrialChain returns a dummy chain that inlines a connection manager, has no routes, and matches no real server name.
-// When Envoy rejects a manager that it has fetched, it has already accepted the listener, and puts the listener into
-// service without that manager. If the listener contains this chain, Envoy rejects the whole listener instead, and
-// keeps the previous version.
+// TrialChain returns a dummy filter chain that makes Envoy validate a connection manager's settings together with the
+// listener. It inlines the manager, has no routes, and matches no real server name. Without it, Envoy would accept the
+// listener before it fetches the managers (ECDS), and would serve the listener even if it then rejects them. With it,
+// Envoy rejects the whole listener, and keeps the previous version.
 func TrialChain(m *hcmv3.HttpConnectionManager) (*listenerv3.FilterChain, error) {
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: &routev3.RouteConfiguration{}}
 	chain, err := HTTPChain("#settings", m)
@@ -76,8 +76,9 @@ func TrialChain(m *hcmv3.HttpConnectionManager) (*listenerv3.FilterChain, error)
 	return chain, err
 }
 
-// Supersede makes a chain take the new connections from another chain with the same match. The other chain stays in the
-// listener, so its connections are not drained.
+// Supersede makes a chain's match more specific, by adding the transport protocol, so that the chain gets the new
+// connections of another chain with an otherwise equal match. The other chain stays in the listener, so its connections
+// are not drained.
 func Supersede(chain *listenerv3.FilterChain) {
 	if chain.FilterChainMatch == nil {
 		chain.FilterChainMatch = &listenerv3.FilterChainMatch{}
@@ -86,7 +87,7 @@ func Supersede(chain *listenerv3.FilterChain) {
 	switch chain.GetTransportSocket().GetName() {
 	case tlsSocket:
 		chain.FilterChainMatch.TransportProtocol = "tls"
-	case quicSocket:
+	case quicTransportSocketName:
 		chain.FilterChainMatch.TransportProtocol = "quic"
 	}
 	chain.Name += "#scoped"
@@ -98,8 +99,8 @@ func AppendChain(b []byte, chain *listenerv3.FilterChain) ([]byte, error) {
 	return appendBytes(b, listenerChainsField, made), err
 }
 
-// AroundChains marshals a Listener without filter chains, and returns the bytes before and after the place where the
-// chains belong.
+// AroundChains marshals a Listener that has no filter chains, and splits the bytes at the position where marshalled
+// chains must be inserted.
 func AroundChains(l *listenerv3.Listener) (head, tail []byte, err error) {
 	b, err := Marshal(l)
 	for tail = b; len(tail) > 0; {

@@ -19,18 +19,18 @@ func removalMutations(names []string) *headermutationv3.Mutations {
 	return out
 }
 
-// RemoveInRoute adds the removal of request headers to a route's configuration of HeadersFilter. config may be nil.
-// HeadersFilter runs before the AccessPolicies, so the headers that the policies set are kept. If the listener has auth
-// checks, assembly moves the removal after these checks.
+// RemoveInRoute extends a route's configuration of HeadersFilter so that it removes the named request headers, which
+// clients must not forge. config may be nil. HeadersFilter runs before the AccessPolicies, so the values that the
+// policies set are kept. If the listener has auth checks, package assemble moves the removal after these checks.
 func RemoveInRoute(config *anypb.Any, names []string) *anypb.Any {
 	out := mustAny(&headermutationv3.HeaderMutationPerRoute{Mutations: removalMutations(names)})
 	out.Value = slices.Concat(config.GetValue(), out.Value) // Protobuf merges concatenated messages.
 	return out
 }
 
-// SpareHeaders undoes RemoveInRoute for the headers whose names appear in a listener's filters. It is for listeners
-// with filters of their own: their auth checks run before HeadersFilter, and the records do not say which headers the
-// checks set.
+// SpareHeaders undoes RemoveInRoute for each header whose name appears anywhere in the marshalled filters of a
+// listener. The auth checks in these filters run before HeadersFilter, which would otherwise remove the headers that
+// they have set. Searching the bytes is necessary because the records do not list these headers.
 func SpareHeaders(r *routev3.Route, listener Filters) {
 	var config headermutationv3.HeaderMutationPerRoute
 	if r.TypedPerFilterConfig[HeadersFilter].UnmarshalTo(&config) != nil || config.GetMutations() == nil {

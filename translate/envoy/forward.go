@@ -16,15 +16,16 @@ import (
 )
 
 // ForwardAuth configures an authorization server that decides about each request, like nginx's auth_request. Envoy
-// reaches the server through the forward-auth listener (resource.Asker).
+// reaches the server through one of its own listeners, the forward-auth listener, whose name is resource.Asker.
 type ForwardAuth struct {
 	Cluster string
 	Host    string // Host header for the server; empty means the client's Host
 	Path    string
 	Sent    []string // request headers that the server gets
 	Copied  []string // the server's response headers that the backend gets
-	SignIn  string   // prefix of the redirect on 401, before the escaped request URL; empty for no redirect
-	// NotesCookies records in dynamic metadata whether the server sends a cookie. SpareLogins reads that.
+	SignIn  string   // URL to redirect to on 401, to which the escaped request URL is appended; empty for no redirect
+	// NotesCookies makes Envoy copy the server's Set-Cookie header into dynamic metadata, so that SpareLogins can keep
+	// error pages from replacing the response.
 	NotesCookies bool
 }
 

@@ -16,18 +16,19 @@ import (
 )
 
 // GlobalFilter is the name of the HTTP filter that runs global policies, and of the Extension that configures it
-// (ECDS). Unlike a filter slot, it can change without a change to any RouteConfiguration, and it continues after a
-// filter that pauses the request.
+// (ECDS). Unlike a filter slot, it can change without a change to any RouteConfiguration, and any of its nested filters
+// may pause the request, not only the last.
 const GlobalFilter = resource.GlobalExtension
 
 var emptyFilterChain = mustAny(&chainv3.FilterChainConfig{})
 
-// RunGlobalFilter makes GlobalFilter the first filter of a connection manager. Its Extension has no default and no
-// timeout, so a new listener waits for it. If Envoy rejects the first version, all requests get 500.
+// RunGlobalFilter makes GlobalFilter the first filter of a connection manager. The filter's configuration is fetched as
+// an Extension (ECDS) with no default and no timeout, so a new listener waits for it. If Envoy rejects the first
+// version, all requests get 500.
 //
-// If byRoutes is set, the RouteConfiguration configures the filter instead. That is necessary for a manager that is
-// itself an Extension: the manager outlives its filter chain by a moment, and Envoy 1.40 crashes if a filter that the
-// manager has fetched changes in that moment.
+// If byRoutes is set, the RouteConfiguration configures the filter instead. That is necessary for a connection manager
+// that is itself fetched by ECDS: such a manager outlives its filter chain by a moment, and Envoy 1.40 crashes if a
+// filter configuration that the manager has fetched changes in that moment.
 func RunGlobalFilter(m *hcmv3.HttpConnectionManager, byRoutes bool) {
 	f := &hcmv3.HttpFilter{Name: GlobalFilter, Disabled: byRoutes,
 		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: emptyFilterChain}}
@@ -39,8 +40,8 @@ func RunGlobalFilter(m *hcmv3.HttpConnectionManager, byRoutes bool) {
 	m.HttpFilters = slices.Insert(m.HttpFilters, 0, f)
 }
 
-// GlobalConfigs makes GlobalFilter run the given filters, each a marshalled Any. It returns the marshalled Extension,
-// and the bytes to append to a RouteConfiguration for the same effect.
+// GlobalConfigs returns the two ways to make GlobalFilter run the given filters, each a marshalled Any: a marshalled
+// Extension, and bytes to append to a marshalled RouteConfiguration. See RunGlobalFilter.
 func GlobalConfigs(filters [][]byte) (extension, ofRoutes []byte, err error) {
 	if len(filters) == 0 { // Envoy rejects an empty chain.
 		return mustMarshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: emptyFilterChain}), nil, nil

@@ -25,7 +25,7 @@ var tlsVersions = map[string]tlsv3.TlsParameters_TlsProtocol{
 	"1.2": tlsv3.TlsParameters_TLSv1_2, "1.3": tlsv3.TlsParameters_TLSv1_3,
 }
 
-func (t *TLS) restrict(p *tlsv3.TlsParameters) {
+func (t *TLS) applyTo(p *tlsv3.TlsParameters) {
 	if t == nil {
 		return
 	}
@@ -38,7 +38,7 @@ func (t *TLS) restrict(p *tlsv3.TlsParameters) {
 	p.TlsMaximumProtocolVersion, p.CipherSuites = tlsVersions[t.MaxVersion], t.CipherSuites
 }
 
-// ConfigureTLS applies the TLS settings of e to a filter chain, if the chain terminates TLS over TCP.
+// ConfigureTLS applies the Edge's TLS settings to a filter chain, if the chain terminates TLS over TCP.
 func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 	if e.TLS == nil && e.ForwardCertificate == nil {
 		return nil
@@ -47,9 +47,10 @@ func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 	if config == nil {
 		return nil
 	}
-	e.TLS.restrict(config.CommonTlsContext.TlsParams)
+	e.TLS.applyTo(config.CommonTlsContext.TlsParams)
 	if e.ForwardCertificate != nil && config.RequireClientCertificate != nil {
-		// Envoy does not validate the certificate of a resumed session, whose requests would then lack the header.
+		// Envoy does not validate the certificate of a resumed session, whose requests would then lack
+		// X-Forwarded-Client-Cert.
 		config.DisableStatefulSessionResumption = true
 		config.SessionTicketKeysType = &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{
 			DisableStatelessSessionResumption: true}
@@ -64,14 +65,14 @@ type ForwardCertificate struct {
 	Details []string // the fields to send besides the hash: Subject, URI, DNS, Cert, Chain
 }
 
-// certificateHeader matches X-Forwarded-Client-Cert. Envoy removes that header from client requests, but not its
-// spellings with underscores.
+// certificateHeader matches X-Forwarded-Client-Cert with hyphens or underscores. Envoy itself removes only the spelling
+// with hyphens from client requests.
 const certificateHeader = "x[-_]forwarded[-_]client[-_]cert"
 
 // Configure makes a connection manager write X-Forwarded-Client-Cert. Envoy would write the header for any certificate
-// that a client presents, so a matcher checks that the certificate passed validation. All ports get the matcher,
-// because a secret (TrustSecret) decides whether untrusted certificates are accepted, and that secret changes before
-// the filter chains do.
+// that a client presents, so a matcher checks that the certificate passed validation. Even ports that now reject
+// untrusted certificates get the matcher: accepting them is a setting in a secret (TrustSecret), which takes effect
+// before new filter chains would.
 func (f *ForwardCertificate) Configure(m *hcmv3.HttpConnectionManager) error {
 	if f == nil {
 		return nil
@@ -86,14 +87,14 @@ func (f *ForwardCertificate) Configure(m *hcmv3.HttpConnectionManager) error {
 	})
 	m.ForwardClientCertMatcher = &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
 		MatcherList: &xdsmatcherv3.Matcher_MatcherList{Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{
-			Predicate: certificateIsValid(),
+			Predicate: validCertificatePredicate(),
 			OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
 				Action: &xdscorev3.TypedExtensionConfig{Name: "forward", TypedConfig: action}}},
 		}}}}}
 	return err
 }
 
-func certificateIsValid() *xdsmatcherv3.Matcher_MatcherList_Predicate {
+func validCertificatePredicate() *xdsmatcherv3.Matcher_MatcherList_Predicate {
 	// Build connection.peer_certificate_valid as a syntax tree, because this matcher accepts no expression as text.
 	connection := &celexpr.Expr{Id: 1,
 		ExprKind: &celexpr.Expr_IdentExpr{IdentExpr: &celexpr.Expr_Ident{Name: "connection"}}}

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// PartOfAction marshals the RouteAction fields that a policy sets. Marshal would reject them, because they name no
-// cluster.
+// PartOfAction marshals a partial RouteAction that holds only the fields that a policy sets. Marshal would reject it as
+// invalid, because it names no cluster.
 func PartOfAction(policy *routev3.RouteAction) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(policy)
 	if err != nil {
@@ -19,9 +19,9 @@ func PartOfAction(policy *routev3.RouteAction) []byte {
 	return b
 }
 
-// Inherit gives an action the fields of a policy that the action does not set itself. The action and the policy then
-// share these values. If an inherited idle timeout would cut the action's own timeouts short, Inherit adds the longest
-// of these timeouts to it.
+// Inherit copies into a route action each field that the policy sets and the action does not. The copy is shallow. If
+// an inherited idle timeout would expire no later than the action's request timeout or per-try timeout, Inherit extends
+// the idle timeout by the longer of these two.
 func Inherit(a, policy *routev3.RouteAction) {
 	own := a.ProtoReflect()
 	inheritsIdle := a.IdleTimeout == nil
@@ -53,8 +53,8 @@ func MatchGRPCWeb(m *routev3.RouteMatch) {
 // RouteConfiguration with a larger body, unless AllowLargeResponses was applied to it.
 const UsualResponseSize = 4096
 
-// AllowLargeResponses raises the size limit for direct responses in a marshalled RouteConfiguration. No record can
-// reach the new limit.
+// AllowLargeResponses raises the size limit for direct responses in a marshalled RouteConfiguration to 1 MiB. No route
+// record is large enough to hold a body of that size.
 func AllowLargeResponses(head []byte) []byte {
 	const configMaxResponse, wrappedValue = 11, 1
 	return appendBytes(head, configMaxResponse,

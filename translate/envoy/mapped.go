@@ -28,11 +28,11 @@ func withMapped(ranges []netip.Prefix) []netip.Prefix {
 }
 
 // unmapPeer returns a mutation that writes an IPv4-mapped peer address into X-Forwarded-For as plain IPv4, once for
-// each trusted hop. The mutation does nothing if a proxy has sent that header. Envoy can take a client's address from
-// nowhere else.
+// each trusted hop, so that Envoy takes it as the client's address. That header is the only way to give Envoy a
+// different address. The mutation does nothing if a proxy has already sent the header.
 func unmapPeer(hops uint32) *mutationv3.HeaderMutation {
 	entries := strings.Join(slices.Repeat([]string{`\1`}, int(max(hops, 1))), ",")
-	return addIfAbsent(&corev3.HeaderValue{Key: forwardedFor, Value: fmt.Sprintf(
+	return addIfAbsent(&corev3.HeaderValue{Key: forwardedForHeader, Value: fmt.Sprintf(
 		`%%CEL(source.address.startsWith('[::ffff:') ? re.extract(source.address, r':([.\d]+)\]', r'%s') : '')%%`,
 		entries)})
 }

@@ -9,21 +9,22 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// outcomesPerMatch is the average number of combinations of backend and status that a route match may have.
-const outcomesPerMatch = 4
+// countersPerRoute is the number of request counters that are budgeted for each Envoy route, on average. Each
+// combination of backend and status needs its own counter.
+const countersPerRoute = 4
 
-// RouteMetrics returns an access logger that counts and times the requests of up to limit Envoy routes. Package
-// cmd/internal/traffic reads the result.
+// RouteMetrics returns an access logger that counts and times requests by Envoy route, for at most limit routes.
+// Package cmd/internal/traffic reads the result.
 //
-// A route's own stat_prefix would cost memory for routes without requests, have no limit, and miss the responses of
-// filters. The loggers of all connection managers share one scope, so the limit applies to the whole Envoy, and the
-// statistics outlive changes of routes and listeners.
+// Envoy's per-route stat_prefix is not used, because it would cost memory for routes without requests, have no limit,
+// and miss the responses of filters. The loggers of all connection managers share one scope, so the limit applies to
+// the whole Envoy, and the statistics outlive changes of routes and listeners.
 func RouteMetrics(limit uint32) *accesslogv3.AccessLog {
 	route := &statsv3.Config_Tag{Name: "route", ValueFormat: "%ROUTE_NAME%"}
 	config := &statsv3.Config{
 		StatsScope: &typev3.Scope{
 			Prefix: "routes", SharingName: "routes", EnableEviction: true,
-			MaxCounters: wrapperspb.UInt32(outcomesPerMatch * limit), MaxHistograms: wrapperspb.UInt32(limit),
+			MaxCounters: wrapperspb.UInt32(countersPerRoute * limit), MaxHistograms: wrapperspb.UInt32(limit),
 		},
 		Counters: []*statsv3.Config_Counter{{
 			Stat: &statsv3.Config_Stat{Name: "requests", Tags: []*statsv3.Config_Tag{

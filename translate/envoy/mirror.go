@@ -14,8 +14,8 @@ import (
 )
 
 // Envoy streams a request's body to the backend and to its mirrors at the same time. It stops reading from the client
-// whenever one of them falls behind by a full buffer, and no setting drops the mirrored request instead. A mirror
-// therefore has its own cluster, which has larger buffers and abandons a mirrored request early.
+// whenever one of them falls behind by a full buffer, and Envoy has no setting to drop the mirrored request instead. A
+// mirror therefore has its own cluster, which has larger buffers and abandons a mirrored request early.
 const (
 	// MirrorBuffer is how many bytes of a body a mirror may fall behind before the client has to wait.
 	MirrorBuffer = 1 << 20

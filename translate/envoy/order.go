@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// These are the filter slots for the fields of a TrafficPolicy. Each field has its own slot, so that a route can
-// override one field of its virtual host and inherit the remaining fields.
+// These are the filter slots for the fields of a TrafficPolicy. A slot is a composite filter that routes fill with real
+// filters. Each field has its own slot, so that a route can override one field of its virtual host and inherit the
+// remaining fields.
 const (
 	CompressionSlot = "fleetgate.filters.http.compression"
 	ErrorPagesSlot  = "fleetgate.filters.http.error_pages"
@@ -24,7 +25,7 @@ const (
 // slots.
 const SlotsBeforeCORS = 6
 
-// httpFilter is a filter of every connection manager.
+// httpFilter describes one of the HTTP filters that every connection manager has.
 type httpFilter struct {
 	name     string
 	config   *anypb.Any
@@ -35,15 +36,16 @@ type httpFilter struct {
 // filterOrder lists the HTTP filters in the order in which requests pass them. Changing the list drains every HTTP
 // listener, and each entry takes memory once for each tenant's listener.
 //
-// Envoy ignores the configuration of a filter that a connection manager lacks, and draining connections keep the
-// manager of an earlier release. So every filter that restricts access runs in the listener slots or in the first
-// RouteSlots route slots, which all releases have. The last route slot is for global rate limits.
+// Draining connections keep the connection manager of an earlier release, and Envoy silently ignores a route's
+// configuration for a filter that the manager lacks. So every filter that restricts access must run in a slot that all
+// releases have: a listener slot, or one of the first RouteSlots route slots. The one route slot after these is for
+// global rate limits.
 var filterOrder = slices.Concat(
-	[]httpFilter{{name: ambiguousFilter, config: ambiguousFilterConfig()}},
+	[]httpFilter{{name: ambiguousRequestFilterName, config: ambiguousFilterConfig()}},
 	[]httpFilter{slotFilter(CompressionSlot, true), slotFilter(ErrorPagesSlot, true), slotFilter(GRPCWebSlot, true)},
 	slotFilters(ListenerSlot, 0, SlotsBeforeCORS, false),
 	[]httpFilter{
-		{name: HeadersFilter, config: mustAny(headersFilter()), ofRoutes: true},
+		{name: HeadersFilter, config: mustAny(headersFilterConfig()), ofRoutes: true},
 		{name: LocationFilter, config: mustAny(locationFilter()), disabled: true, ofRoutes: true},
 		{name: CORSFilter, config: mustAny(&corsv3.Cors{}), disabled: true, ofRoutes: true},
 	},

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-const quicSocket = "envoy.transport_sockets.quic"
+const quicTransportSocketName = "envoy.transport_sockets.quic"
 
 // QUICListener returns a listener for HTTP/3 without its filter chains. It is not configurable, because any change to
 // it would close all its connections.
@@ -53,13 +53,14 @@ func QUICChain(name string, serverNames, secrets []string,
 		DownstreamTlsContext: DownstreamTLS(secrets, nil, "h3"),
 		EnableEarlyData:      wrapperspb.Bool(false), // An attacker who records early data can replay it.
 	})
-	chain.TransportSocket = &corev3.TransportSocket{Name: quicSocket,
+	chain.TransportSocket = &corev3.TransportSocket{Name: quicTransportSocketName,
 		ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: tls}}
 	return chain, err
 }
 
-// AdvertiseHTTP3 returns bytes that make a marshalled RouteConfiguration tell clients the UDP port of HTTP/3 (RFC 9114,
-// section 3.1.1). If the connection manager set the header, enabling HTTP/3 would drain all connections.
+// AdvertiseHTTP3 returns bytes to append to a marshalled RouteConfiguration. They add an Alt-Svc response header that
+// tells clients the UDP port of HTTP/3 (RFC 9114, section 3.1.1). If the connection manager set that header instead,
+// enabling HTTP/3 would drain all connections.
 func AdvertiseHTTP3(port int32) []byte {
 	return mustMarshal(&routev3.RouteConfiguration{ResponseHeadersToAdd: []*corev3.HeaderValueOption{{
 		Header:       &corev3.HeaderValue{Key: "alt-svc", Value: fmt.Sprintf(`h3=":%d"; ma=86400`, port)},

@@ -17,8 +17,8 @@ import (
 // RateLimitCluster is the name of the cluster of the service that counts requests for global rate limits.
 const RateLimitCluster = "fleetgate_ratelimit"
 
-// rateLimitEjectionTime is how long a proxy avoids an address of the service after five failures in a row. Without
-// ejection, each request would wait for a service that hangs.
+// rateLimitEjectionTime is how long a proxy avoids an address of the rate limit service after five failures in a row.
+// Without ejection, each request would wait for a service that hangs.
 const rateLimitEjectionTime = 5 * time.Second
 
 // RateLimitService returns the cluster named RateLimitCluster. trust has the same meaning as BackendTLS.Trust. See also
@@ -27,8 +27,8 @@ func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, 
 	c := edsCluster(RateLimitCluster, clusterv3.Cluster_ROUND_ROBIN)
 	resolveByDNS(c)
 	c.LoadAssignment = LoadAssignment(RateLimitCluster, []Endpoint{at})
-	// An operator chose the hostname, so the system's DNS servers resolve it. A starting proxy does not wait for the
-	// result.
+	// Use the system's DNS servers, which is safe because an operator chose the hostname. A starting proxy does not
+	// wait for the lookup.
 	c.TypedDnsResolverConfig = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
 		TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
 	c.WaitForWarmOnInit = wrapperspb.Bool(false)
@@ -49,10 +49,11 @@ func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, 
 	return c, setProtocol(c, HTTP2, nil)
 }
 
-// WithStableFront renames a cluster, and returns it together with an aggregate cluster that has the former name and
-// points to it. Envoy resets the calls that filters have in progress to a cluster when it replaces that cluster, and
-// the aggregate cluster never changes. Unlike the forward-auth listener (resource.Asker), the aggregate cluster adds no
-// cost to a call, but it ignores the retries, hash policies and HTTP filters of the cluster behind it.
+// WithStableFront returns a renamed copy of a cluster, and an aggregate cluster that has the original name and points
+// to the copy. When Envoy replaces a cluster, it resets the calls that filters are making to it. Filters call the
+// aggregate cluster, which never changes, so their calls survive. The forward-auth listener (resource.Asker) has the
+// same effect. Unlike that listener, the aggregate cluster adds no cost to a call, but it ignores the retries, hash
+// policies and HTTP filters of the cluster behind it.
 func WithStableFront(c *clusterv3.Cluster) []*clusterv3.Cluster {
 	behind := proto.CloneOf(c)
 	behind.Name += "_service"

@@ -21,13 +21,14 @@ import (
 
 var originHeaderRE, envoyHeaderRE = fullMatch(originHeaders), fullMatch(envoyHeaders)
 
-var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaders), fullMatch("x-original-forwarded-(for|host)")
+var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaderPattern), fullMatch("x-original-forwarded-(for|host)")
 
 // rewrittenHeaderRE matches the headers that Envoy sets again after it has removed the client's values.
 var rewrittenHeaderRE = fullMatch(`x-forwarded-(for|proto)|x-envoy-(external-address|internal)`)
 
-// Unreceived returns a message for each header that a marshalled Route reads but never receives from a client. filtered
-// means that the listener's filters run first, and may set the headers that describe the origin of a request.
+// Unreceived returns a message for each header that a marshalled Route reads, but that the connection manager removes
+// from client requests. filtered means that the listener has filters of its own. They run first, and may set forwarding
+// headers such as X-Forwarded-Host, so these headers are not reported.
 func (e Edge) Unreceived(route []byte, filtered bool) (out []string) {
 	var r routev3.Route
 	if proto.Unmarshal(route, &r) != nil {
@@ -109,7 +110,8 @@ func (e Edge) whyUnderscoreDropped(name string) string {
 		"headers.withUnderscoresAction to Allow in the Gateway's EnvoyFleet"
 }
 
-// whyRemoved returns why configureClientIdentity removes a header, or "" if the header is kept.
+// whyRemoved returns why the connection manager removes a client's header (see configureClientIdentity), or "" if the
+// header is kept.
 func (e Edge) whyRemoved(name string, filtered bool) string {
 	switch {
 	case rewrittenHeaderRE.MatchString(name),

@@ -8,15 +8,15 @@ import (
 	"go4.org/netipx"
 )
 
-// L4 routes are restricted by address with a second filter chain, which takes the denied clients. The forwarding chain
-// never changes, so no connection is drained. A network RBAC filter is not enough: it decides at the client's first
-// byte, when a backend that speaks first has already sent data to the client.
+// To restrict an L4 route by client address, a second filter chain matches the denied clients and closes their
+// connections. The forwarding chain never changes, so no connection is drained. A network RBAC filter is not enough: it
+// decides at the client's first byte, when a backend that speaks first has already sent data to the client.
 
 // Refused is a set of denied client addresses.
 type Refused struct{ set netipx.IPSetBuilder }
 
-// addressSpaceHalves covers all addresses with ranges of prefix length 1. Envoy would treat a chain with a range of
-// length 0 as a duplicate of a chain without ranges.
+// addressSpaceHalves covers all addresses with ranges of prefix length 1. They replace 0.0.0.0/0 and ::/0, because
+// Envoy would treat a chain with such a range as a duplicate of a chain without ranges.
 var addressSpaceHalves = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/1"), netip.MustParsePrefix("128.0.0.0/1"),
 	netip.MustParsePrefix("::/1"), netip.MustParsePrefix("8000::/1")}
 

@@ -18,7 +18,8 @@ import (
 // settings are a Report.
 const CheckReport = "report"
 
-// reportTimeout is how long a request waits for an agent that hangs.
+// reportTimeout is how long a request waits for the agent to log that a policy in Report mode would deny it. It matters
+// only if the agent hangs.
 const reportTimeout = 250 * time.Millisecond
 
 // Report tells the agent where to find the name of the check that a request has failed.
@@ -46,8 +47,8 @@ func LogRefusal(r Report) (*authzv3.ExtAuthz, error) {
 	return ask, nil
 }
 
-// reportOnlyAction is the name of the action of a slot whose filters never deny a request.
-const reportOnlyAction = "only-reports"
+// reportOnlyActionName is the matcher action name that marks a slot whose filters never deny a request.
+const reportOnlyActionName = "only-reports"
 
 // ReportInSlot is like InSlot, but for filters that never deny a request. RemoveReports recognizes the result.
 func ReportInSlot(filters ...proto.Message) (*anypb.Any, error) {
@@ -55,7 +56,7 @@ func ReportInSlot(filters ...proto.Message) (*anypb.Any, error) {
 	if err != nil {
 		return nil, err
 	}
-	always.GetAction().Name = reportOnlyAction
+	always.GetAction().Name = reportOnlyActionName
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
 }
 
@@ -74,6 +75,6 @@ func RemoveReports(r *routev3.Route) {
 
 func isReportOnly(stage *anypb.Any) bool {
 	var slot compositev3.CompositePerRoute
-	return bytes.Contains(stage.Value, []byte(reportOnlyAction)) && // This avoids unmarshalling most stages.
-		stage.UnmarshalTo(&slot) == nil && slot.Matcher.GetOnNoMatch().GetAction().GetName() == reportOnlyAction
+	return bytes.Contains(stage.Value, []byte(reportOnlyActionName)) && // This avoids unmarshalling most stages.
+		stage.UnmarshalTo(&slot) == nil && slot.Matcher.GetOnNoMatch().GetAction().GetName() == reportOnlyActionName
 }

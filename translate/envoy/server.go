@@ -10,19 +10,19 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// Responses have the header "server: envoy", which hides the software of backends and authorization servers. The
-// connection manager would write that header last, and so overwrite a route's changes. HeadersFilter writes it instead,
-// and then applies the route's changes. The default is thus still part of the listener, and also applies to responses
-// without a route.
+// serverHeader is the name of the Server header. Responses have "server: envoy" by default, which hides the software of
+// backends and authorization servers. If the connection manager wrote that value, it would do so last, and overwrite a
+// route's changes. So HeadersFilter writes it, and then applies the route's changes. The default is in the listener's
+// configuration of that filter, so it also applies to responses without a route.
 const serverHeader = "server"
 
 // HeaderChange is a change that HeadersFilter makes to a response.
 type HeaderChange = *mutationv3.HeaderMutation
 
-// headersFilter returns the configuration of HeadersFilter in the connection manager.
-func headersFilter() *headermutationv3.HeaderMutation {
+// headersFilterConfig returns the configuration of HeadersFilter in the connection manager.
+func headersFilterConfig() *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
-		RequestMutations:  []HeaderChange{sanitizeConnection},
+		RequestMutations:  []HeaderChange{sanitizeConnectionMutation},
 		ResponseMutations: []HeaderChange{appendChange(SetHeader(serverHeader, "envoy"))}}}
 }
 
@@ -45,8 +45,9 @@ func ServerChanges(remove []string, add []*corev3.HeaderValueOption) (out []Head
 	return out
 }
 
-// ChangeResponses returns the configuration of HeadersFilter for a route or a weighted cluster. If cors is set, it
-// includes VaryByOrigin. The result is not validated, because the route that contains it has the same headers.
+// ChangeResponses returns the configuration of HeadersFilter that changes the response headers of a route or a weighted
+// cluster. If cors is set, it includes VaryByOrigin. The result is not validated, because the enclosing route lists the
+// same header changes, and is validated itself.
 func ChangeResponses(changes []HeaderChange, cors bool) *anypb.Any {
 	if cors {
 		changes = append([]HeaderChange{varyByOrigin}, changes...)

@@ -12,8 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
-// InSlot returns the configuration that makes a route or a virtual host run filters in a slot. Only the last filter may
-// pause a request. Without filters, the slot does nothing, even if the virtual host configures it.
+// InSlot returns the configuration that makes a route or a virtual host run filters in a slot, which is a composite
+// filter of the connection manager. Only the last filter may pause a request. Without filters, the slot does nothing
+// for the route, even if the virtual host configures it.
 func InSlot(filters ...proto.Message) (*anypb.Any, error) {
 	always, err := execute(filters)
 	if err != nil {
@@ -22,23 +23,23 @@ func InSlot(filters ...proto.Message) (*anypb.Any, error) {
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
 }
 
-// skipConfig is the configuration of a slot that does nothing.
-var skipConfig, _ = InSlot()
+// emptySlotConfig is the configuration of a slot that does nothing.
+var emptySlotConfig, _ = InSlot()
 
 // Skip makes a slot do nothing for the requests of a route.
 func Skip(r *routev3.Route, slot string) {
 	if r.TypedPerFilterConfig == nil {
 		r.TypedPerFilterConfig = map[string]*anypb.Any{}
 	}
-	r.TypedPerFilterConfig[slot] = skipConfig
+	r.TypedPerFilterConfig[slot] = emptySlotConfig
 }
 
 // Skips reports whether Skip was applied to a slot of a route.
 func Skips(r *routev3.Route, slot string) bool {
-	return proto.Equal(r.TypedPerFilterConfig[slot], skipConfig)
+	return proto.Equal(r.TypedPerFilterConfig[slot], emptySlotConfig)
 }
 
-// execute returns the action of a slot that runs filters.
+// execute returns the matcher action that makes a slot run the given filters, or do nothing if there are none.
 func execute(filters []proto.Message) (*xdsmatcherv3.Matcher_OnMatch, error) {
 	chain := &compositev3.FilterChainConfiguration{}
 	for _, f := range filters {

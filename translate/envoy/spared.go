@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// An error page is a new response, and can copy only one line of each header from the original response. This file
-// recognizes the responses that need several lines for authentication to work.
+// An error page replaces a response, and can copy only one line of each header from it. This file recognizes the
+// responses that must not be replaced, because authentication needs several lines of one of their headers.
 
 type (
 	predicate  = xdsmatcherv3.Matcher_MatcherList_Predicate
@@ -18,20 +18,20 @@ type (
 )
 
 const (
-	// agentCookiePattern matches the Set-Cookie lines, which Envoy joins with commas, if the agent has written one of
-	// them.
+	// agentCookiePattern matches a response's Set-Cookie lines, which Envoy joins with commas, if at least one of them
+	// sets a cookie of the agent.
 	agentCookiePattern = `(?:.*,)?(?:__Host-)?fleetgate-[0-9a-f]{12}-.*`
 	// multiChallengePattern matches the joined lines of WWW-Authenticate if they hold several challenges: a comma is
 	// then followed by a scheme, and not by a parameter.
 	multiChallengePattern = `.*,[A-Za-z][-\w]*(?:[ ,].*)?`
 )
 
-// SpareLogins wraps the matcher of error pages so that it skips two kinds of responses: responses that set
-// authentication cookies, and responses with several challenge lines, because browsers would read only the first
-// challenge. A backend's cookies do not count.
+// SpareLogins wraps the matcher of error pages so that it skips two kinds of responses: those that set authentication
+// cookies, and those with several WWW-Authenticate lines, because browsers would read only the first challenge of a
+// joined line. Cookies that a backend sets do not prevent an error page.
 func SpareLogins(pages *xdsmatcherv3.Matcher) *xdsmatcherv3.Matcher {
 	is := func(input proto.Message, value string) *predicate {
-		return inputMatches(input, exactMatchers([]string{value}))
+		return inputMatches(input, exactIgnoreCaseMatchers([]string{value}))
 	}
 	refusalWithCookie := &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_AndMatcher{
 		AndMatcher: &predicates{Predicate: []*predicate{is(&matcherv3.HttpResponseLocalReplyMatchInput{}, "true"),

@@ -6,11 +6,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Envoy picks one of an action's weighted clusters at random, before that cluster hashes a key. So a key stays on its
-// endpoint only if the action hashes the key too.
+// By default, Envoy picks one of a route action's weighted clusters at random, and only then hashes a key to pick an
+// endpoint in that cluster. So requests with the same key reach the same endpoint only if the action picks the cluster
+// by that key too.
 
-// SplitKey returns the hash policy that makes an action hash the same key as a cluster, or nil if key is nil. The
-// policy never sets a cookie, because the cluster does that.
+// SplitKey converts a cluster's hash key into the hash policy with which a route action chooses among weighted clusters
+// by the same key. It returns nil if key is nil. The result never sets a cookie, because the cluster does that.
 func SplitKey(key *routev3.RouteAction_HashPolicy) []*routev3.RouteAction_HashPolicy {
 	if key == nil {
 		return nil
@@ -31,7 +32,8 @@ func Split(a *routev3.RouteAction, key []*routev3.RouteAction_HashPolicy) {
 	}
 }
 
-// SplitsBy reports whether an action chooses among its clusters by key, which is the hash key of one of these clusters.
+// SplitsBy reports whether a route action chooses among its weighted clusters by hashing the given key, which one of
+// these clusters uses to choose endpoints.
 func SplitsBy(a *routev3.RouteAction, key *routev3.RouteAction_HashPolicy) bool {
 	return len(a.GetHashPolicy()) > 0 && proto.Equal(a.HashPolicy[0], SplitKey(key)[0])
 }

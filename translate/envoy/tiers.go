@@ -9,25 +9,26 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// This file moves requests away from the members of a ServiceImport that are drained, or have lost most of their pods.
+// This file moves a ServiceImport's requests away from the member clusters that are drained, or have lost most of their
+// pods. It does so by giving the members different Envoy priorities.
 //
 // Envoy gives each priority, in order, a percentage of the requests equal to its healthy fraction times the
 // overprovisioning factor, until no requests are left. If the sum is below 100, Envoy scales the shares up. So a factor
 // of 70 divides the requests 70 to 30 between two healthy priorities, and either priority gets all requests if the
 // other is ejected. The factor applies to all priorities, so the larger share must come first. Endpoint weights would
-// not work: the load balancer divides them by the number of active requests, and a retry could not avoid a cluster that
-// has failed.
+// not work: the load balancer divides them by the number of active requests, and a retry could not avoid a member
+// cluster that has failed.
 
-// tier holds the members of a ServiceImport that have the same Envoy priority.
-type tier struct {
+// priorityTier holds the members of a ServiceImport that have the same Envoy priority.
+type priorityTier struct {
 	members []ImportMember
 	percent int // share of the requests while all endpoints are healthy
 }
 
-// tiersOf groups the members that have endpoints by priority. It returns nil if no member sheds requests, or if no
-// other member can take them. No returned tier is empty, because Envoy's workers update one priority at a time, and
-// must find endpoints between these updates.
-func tiersOf(all []ImportMember) []tier {
+// tiersOf groups the members that have endpoints by Envoy priority. It returns nil if no requests need to move (no
+// member is drained, and the proxy's own cluster has no unready pods), or if no other member can take them. No returned
+// tier is empty, because Envoy's workers update one priority at a time, and must find endpoints between these updates.
+func tiersOf(all []ImportMember) []priorityTier {
 	if !slices.ContainsFunc(all, func(m ImportMember) bool { return m.Drained > 0 || m.Own && m.NotReady > 0 }) {
 		return nil
 	}
@@ -45,14 +46,14 @@ func tiersOf(all []ImportMember) []tier {
 			whole = append(whole, m)
 		}
 	}
-	var out []tier
+	var out []priorityTier
 	if others := slices.Concat(whole, partly); len(own) > 0 {
 		out = splitIntoTiers(own, others, localPercent(own[0], podCount(others...)))
 	} else if len(others) > 0 {
 		out = splitIntoTiers(partly, whole, max(1, undrainedWeight(partly)/podCount(slices.Concat(others, drained)...)))
 	}
 	if len(drained) > 0 {
-		out = append(out, tier{members: drained})
+		out = append(out, priorityTier{members: drained})
 	}
 	if len(out) < 2 && len(partly) < 2 {
 		return nil
@@ -60,9 +61,9 @@ func tiersOf(all []ImportMember) []tier {
 	return out
 }
 
-// ShareOf returns the highest percentage of a ServiceImport's requests that a drained cluster gets while all endpoints
-// are healthy. That is the share of the cluster's whole tier, because within a tier the load balancer prefers the pods
-// that answer faster.
+// ShareOf returns the highest percentage of a ServiceImport's requests that a drained member cluster gets while all
+// endpoints are healthy. That is the share of its whole tier (Envoy priority): within a tier the load balancer prefers
+// the pods that answer faster, so one member may get all of the tier's requests.
 func ShareOf(cluster string, members []ImportMember) int {
 	for _, t := range tiersOf(members) {
 		if slices.ContainsFunc(t.members, func(m ImportMember) bool { return m.Cluster == cluster }) {
@@ -72,26 +73,28 @@ func ShareOf(cluster string, members []ImportMember) int {
 	return 100
 }
 
-// AllowTiers prepares an ImportCluster for tiers. With their low overprovisioning factor, a few ejections bring the sum
-// of all priorities below 100. By default, a priority that has lost half of its endpoints would then enter panic mode,
-// and use the ejected endpoints again.
-func AllowTiers(c *clusterv3.Cluster) { avoidUnhealthy(c) }
+// AllowTiers lowers the panic threshold of an ImportCluster, so that it can have several priorities (tiers). Tiers use
+// a low overprovisioning factor, so a few ejections bring the total health of all priorities below 100%. With the
+// default threshold, a priority that has lost half of its endpoints would then enter panic mode, and use the ejected
+// endpoints again.
+func AllowTiers(c *clusterv3.Cluster) { avoidUnhealthyEndpoints(c) }
 
-// splitIntoTiers returns tiers that give percent of the requests to the members in some, and the rest to the members in
-// others.
-func splitIntoTiers(some, others []ImportMember, percent int) []tier {
+// splitIntoTiers returns tiers that give the first group of members the given percentage of the requests, and the
+// second group the rest. The tier with the larger share comes first.
+func splitIntoTiers(some, others []ImportMember, percent int) []priorityTier {
 	switch {
 	case len(some) == 0 || len(others) == 0:
-		return []tier{{slices.Concat(some, others), 100}}
+		return []priorityTier{{slices.Concat(some, others), 100}}
 	case percent < 50:
-		return []tier{{others, 100 - percent}, {some, percent}}
+		return []priorityTier{{others, 100 - percent}, {some, percent}}
 	}
-	return []tier{{some, percent}, {others, 100 - percent}}
+	return []priorityTier{{some, percent}, {others, 100 - percent}}
 }
 
 // localPercent returns the percentage of requests that stays in the proxy's own cluster. elsewhere is the number of
-// pods in other clusters. Each ready pod takes over the requests of one unready pod, so a rolling update or a doubling
-// of replicas moves no requests. Further requests overflow, but only until the pods of all clusters get equal shares.
+// pods in other clusters. Each ready pod can take over the requests of one unready pod, so a rolling update or a
+// doubling of replicas moves no requests. If more than half of the pods are unready, requests overflow to other
+// clusters, but never so many that a local pod gets fewer than a remote one.
 func localPercent(own ImportMember, elsewhere int) int {
 	ready := podCount(own)
 	stays := min(100, max(200*ready/(ready+own.NotReady), 100*ready/(ready+elsewhere)))
@@ -106,8 +109,8 @@ func undrainedWeight(members []ImportMember) (n int) {
 	return n
 }
 
-// podCount returns the number of pods of the members. The addresses of an east-west Gateway count as the pods behind
-// it.
+// podCount returns the number of pods of the members. It sums endpoint weights, because an address of an east-west
+// Gateway is weighted by the number of pods behind it.
 func podCount(members ...ImportMember) (n int) {
 	for _, m := range members {
 		for _, e := range m.endpoints().LbEndpoints {
@@ -139,7 +142,7 @@ func (m ImportMember) scaledEndpoints(factor int) []byte {
 
 // tieredAssignment returns the load assignment of a ServiceImport with one priority for each tier. Within a tier,
 // members that are drained by different percentages get different weights.
-func tieredAssignment(name string, tiers []tier) []byte {
+func tieredAssignment(name string, tiers []priorityTier) []byte {
 	out := appendBytes(nil, assignmentName, name)
 	for priority, t := range tiers {
 		uneven := slices.ContainsFunc(t.members, func(m ImportMember) bool { return m.Drained != t.members[0].Drained })
@@ -166,8 +169,9 @@ const assignmentPolicyField = 4
 // weightPerPercent is the total endpoint weight that receives one percent of an L4 route's connections.
 const weightPerPercent = 10_000
 
-// tieredStream returns the endpoints of the tiers that receive an L4 route's connections, as one weighted group.
-func tieredStream(tiers []tier) (out []byte) {
+// tieredStream returns the marshalled endpoints for an L4 route to a ServiceImport. They form one group, whose weights
+// give each tier its percentage of the connections.
+func tieredStream(tiers []priorityTier) (out []byte) {
 	for _, t := range tiers {
 		if t.percent == 0 {
 			continue

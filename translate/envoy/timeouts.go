@@ -14,7 +14,7 @@ type ClientTimeouts struct {
 	Idle, RequestHeaders, Request, StreamIdle, MaxConnectionAge *time.Duration
 }
 
-// configure replaces the defaults in a connection manager.
+// configure replaces a connection manager's default timeouts with those that are set.
 func (t *ClientTimeouts) configure(m *hcmv3.HttpConnectionManager) {
 	if t == nil {
 		return

@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// This file inspects compiled configuration for the properties that make one feature limit another.
+// This file reads properties back from compiled Envoy configuration, so that callers can detect when one feature limits
+// the effect of another.
 
 // Hashes reports whether a cluster patch chooses endpoints by consistent hashing.
 func Hashes(patch []byte) bool {
@@ -86,8 +87,9 @@ func AllowsUpgrades(actions ...*routev3.RouteAction) bool {
 	return false
 }
 
-// forwardsBodyMarker is the marshalled predicate that matches WebSocket requests. Only Authorize uses that predicate,
-// and only if it forwards the request body.
+// forwardsBodyMarker is a byte sequence that occurs only in configurations that send the request body to an
+// authorization server. It is the marshalled predicate for WebSocket requests, which Authorize adds only in that case,
+// and nothing else uses.
 var forwardsBodyMarker = mustAny(onUpgrade(nil).MatcherList.Matchers[0].Predicate).Value
 
 // ForwardsBody reports whether a marshalled route or filter contains an auth check that waits for the request body.

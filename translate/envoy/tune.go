@@ -18,10 +18,10 @@ import (
 )
 
 // A patch is a marshalled Cluster with only the fields that one setting of a policy changes. It cannot simply be
-// appended to a cluster, because protobuf would append its circuit breaker thresholds to the existing list, and would
-// merge the durations 0.5 s and 5 s into 5.5 s.
+// appended to a marshalled cluster: protobuf merging would add the patch's circuit breaker thresholds to the existing
+// list instead of replacing them, and would merge the durations 0.5 s and 5 s into 5.5 s.
 
-// MarshalPatch validates a patch as a part of a cluster, and marshals it.
+// MarshalPatch marshals a patch, and validates it by applying it to a dummy cluster.
 func MarshalPatch(patch *clusterv3.Cluster) ([]byte, error) {
 	b, err := marshalPartial(patch)
 	if err != nil {
@@ -93,7 +93,7 @@ func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
 
 func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clusterv3.Cluster) error {
 	more, err := httpOptionsOf(p)
-	if err != nil || more != nil && http == nil { // An L4 cluster has no requests to hash or to wait for.
+	if err != nil || more != nil && http == nil { // HTTP options do not apply to an L4 cluster.
 		return err
 	}
 	if hash := more.GetHashPolicy(); hash != nil {
@@ -112,7 +112,7 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	}
 	if p.OutlierDetection != nil {
 		c.OutlierDetection = p.OutlierDetection
-		avoidUnhealthy(c)
+		avoidUnhealthyEndpoints(c)
 	}
 	for _, limits := range p.GetCircuitBreakers().GetThresholds() {
 		own := c.CircuitBreakers.Thresholds[0] // Change it in place, to keep its retry budget.
@@ -127,10 +127,10 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	return err
 }
 
-// avoidUnhealthy makes Envoy avoid an unhealthy endpoint at once, and for as long as any endpoint is healthy. By
+// avoidUnhealthyEndpoints makes Envoy avoid an unhealthy endpoint at once, and for as long as any endpoint is healthy. By
 // default, Envoy ignores health if half of the endpoints fail. If no endpoint is healthy, Envoy uses them all, so new
 // endpoints serve even before their first check.
-func avoidUnhealthy(c *clusterv3.Cluster) {
+func avoidUnhealthyEndpoints(c *clusterv3.Cluster) {
 	c.CommonLbConfig = cmp.Or(c.CommonLbConfig, &clusterv3.Cluster_CommonLbConfig{})
 	c.CommonLbConfig.HealthyPanicThreshold = &typev3.Percent{Value: 1}
 	c.CommonLbConfig.UpdateMergeWindow = durationpb.New(0)
@@ -162,7 +162,7 @@ func setHealthCheck(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, chec
 		check.HealthChecker = &corev3.HealthCheck_TcpHealthCheck_{TcpHealthCheck: &corev3.HealthCheck_TcpHealthCheck{}}
 	}
 	c.HealthChecks = []*corev3.HealthCheck{check}
-	avoidUnhealthy(c)
+	avoidUnhealthyEndpoints(c)
 	return http
 }
 
@@ -178,7 +178,8 @@ func transportSocket(name string, config *anypb.Any) *corev3.TransportSocket {
 	return &corev3.TransportSocket{Name: name, ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}
 }
 
-// wrapInProxySocket returns a copy of the ProxySocket proxy that wraps inner. A nil inner means plaintext.
+// wrapInProxySocket returns a copy of a PROXY protocol socket (see ProxySocket) that wraps the socket inner. A nil
+// inner means plaintext.
 func wrapInProxySocket(proxy, inner *corev3.TransportSocket) (*corev3.TransportSocket, error) {
 	var config proxyv3.ProxyProtocolUpstreamTransport
 	if err := proxy.GetTypedConfig().UnmarshalTo(&config); err != nil {
@@ -189,7 +190,8 @@ func wrapInProxySocket(proxy, inner *corev3.TransportSocket) (*corev3.TransportS
 	return transportSocket(proxy.Name, packed), err
 }
 
-// StreamProxy applies the patch of a ProxySocket to one backend (part) of an L4 cluster. Call it after StreamTLS.
+// StreamProxy enables the PROXY protocol for the backend named part in an L4 cluster, if the patch holds a ProxySocket.
+// Call it after StreamTLS.
 func StreamProxy(c *clusterv3.Cluster, part string, patch []byte) (err error) {
 	var p clusterv3.Cluster
 	if err := proto.Unmarshal(patch, &p); err != nil || p.TransportSocket == nil {

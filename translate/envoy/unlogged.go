@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// A query string may hold a token, an API key or an OIDC authorization code. Any filter may answer before the policy
-// that reads the query has run, so no filter can hide it. Instead, logs and spans read the metadata of the virtual host
-// to decide whether to show the query.
+// A query string may hold a token, an API key or an OIDC authorization code. A filter cannot reliably hide it from
+// logs, because an earlier filter may answer the request first. Instead, logs and spans read the metadata of the
+// virtual host to decide whether to show the query.
 
 // These namespaces in a virtual host's metadata hide queries. The first hides all queries, and the second hides only
 // the queries with a "code" parameter.
@@ -35,14 +35,16 @@ func HideQueries(all bool) []byte {
 // A pathCommand is a command of Envoy's format strings that yields the path with its query, together with two
 // replacements for it. The replacements lack the final percent sign, so that a maximum length can follow.
 type pathCommand struct {
-	pattern   *regexp.Regexp // matches the command; its group is the optional maximum length
-	noQuery   string         // never shows the query
-	safeQuery string         // shows the query unless it may hold credentials
+	pattern             *regexp.Regexp // matches the command; its group is the optional maximum length
+	withoutQueryCommand string         // never shows the query
+	safeQueryCommand    string         // shows the query unless it may hold credentials
 }
 
-// newPathCommand returns a pathCommand. expr names the path in CEL, and source names it for the PATH command. The CEL
-// expression in safeQuery fails, and so falls back to the path alone, if the query must be hidden or no virtual host is
-// known. It also fails for status 421, because the client then sends the same URL to a host that may have a policy.
+// newPathCommand returns a pathCommand. written is a regular expression for the command's spellings, expr is the path
+// in CEL, and source selects the same path for the PATH command. If the query must be hidden or no virtual host is
+// known, the CEL expression in safeQueryCommand fails on purpose, and Envoy falls back to the path without its query.
+// It also fails for status 421, because the client then sends the same URL to another virtual host, whose policy may
+// treat the query as credentials.
 func newPathCommand(written, expr, source string) pathCommand {
 	const metadata = "xds.virtual_host_metadata.filter_metadata"
 	const hidden = "'" + hideQueriesNamespace + "' in " + metadata + " || '" + hideCodesNamespace + "' in " + metadata +
@@ -53,45 +55,46 @@ func newPathCommand(written, expr, source string) pathCommand {
 }
 
 var (
-	originalPath = newPathCommand(`(?:REQ|REQUEST_HEADER)\((?i:x-envoy-original-path\?:path)\)|PATH`,
+	originalPathCommand = newPathCommand(`(?:REQ|REQUEST_HEADER)\((?i:x-envoy-original-path\?:path)\)|PATH`,
 		"'x-envoy-original-path' in request.headers ? request.headers['x-envoy-original-path'] : request.path",
 		"ORIG_OR_PATH")
-	currentPath = newPathCommand(`(?:REQ|REQUEST_HEADER)\((?i::path)\)`, "request.path", "PATH")
+	currentPathCommand = newPathCommand(`(?:REQ|REQUEST_HEADER)\((?i::path)\)`, "request.path", "PATH")
 )
 
-// withoutQuery replaces the commands in a format string that show the query. If always is set, the result hides the
+// hideQueryInFormat replaces the commands in a format string that show the query. If always is set, the result hides the
 // query of every request, and otherwise only the queries that must be hidden.
-func withoutQuery(format string, always bool) string {
-	return commandOrEscape.ReplaceAllStringFunc(format, func(command string) string {
-		for _, c := range []pathCommand{originalPath, currentPath} {
+func hideQueryInFormat(format string, always bool) string {
+	return commandOrEscapeRE.ReplaceAllStringFunc(format, func(command string) string {
+		for _, c := range []pathCommand{originalPathCommand, currentPathCommand} {
 			switch found := c.pattern.FindStringSubmatch(command); {
 			case found != nil && always:
-				return c.noQuery + found[1] + "%"
+				return c.withoutQueryCommand + found[1] + "%"
 			case found != nil:
-				return c.safeQuery + found[1] + "%"
+				return c.safeQueryCommand + found[1] + "%"
 			}
 		}
 		return command
 	})
 }
 
-// commandOrEscape matches every command and every escaped percent sign, so that the % that ends one command is not
-// mistaken for the start of another.
-var commandOrEscape = regexp.MustCompile(`%%|` + strings.TrimPrefix(command.String(), "^"))
+// commandOrEscapeRE matches every command and every escaped percent sign in an Envoy format string. Matching them all
+// keeps the % that ends one command from being mistaken for the start of another.
+var commandOrEscapeRE = regexp.MustCompile(`%%|` + strings.TrimPrefix(command.String(), "^"))
 
-// withoutQuery returns a copy of an HTTP log with the function withoutQuery applied to its format and fields.
+// hideQueryInFormat returns a copy of an HTTP access log whose format and fields hide query strings: for every request
+// if always is set, and otherwise only where they may hold credentials.
 func (l AccessLog) withoutQuery(always bool) AccessLog {
 	if l.Format == "" {
 		l.Format = accessFormat
 	}
-	l.Format, l.Fields = withoutQuery(l.Format, always), maps.Clone(l.fields())
+	l.Format, l.Fields = hideQueryInFormat(l.Format, always), maps.Clone(l.fields())
 	for name, format := range l.Fields {
-		l.Fields[name] = withoutQuery(format, always)
+		l.Fields[name] = hideQueryInFormat(format, always)
 	}
 	return l
 }
 
-// showsQuery reports whether an HTTP log has a command that withoutQuery replaces.
+// showsQuery reports whether the format or the fields of an HTTP access log include the query string.
 func (l AccessLog) showsQuery() bool {
 	if l.JSON || l.Collector {
 		return !maps.Equal(l.withoutQuery(true).Fields, l.fields())
@@ -99,8 +102,8 @@ func (l AccessLog) showsQuery() bool {
 	return l.Format == "" || l.withoutQuery(true).Format != l.Format
 }
 
-// requestLogs returns the loggers of an HTTP connection manager. Requests without a query have their own logger, so
-// they do not pay for the CEL expression.
+// requestLogs returns the access loggers of an HTTP connection manager. If queries must be hidden, requests without a
+// query get a separate logger, which avoids the cost of the CEL expression that hides them.
 func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	plain, err := accessLogs(l, accessFormat)
 	if len(plain) == 0 || !l.HidesQueries || !l.showsQuery() {
@@ -110,11 +113,11 @@ func requestLogs(l AccessLog) ([]*accesslogv3.AccessLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain[0].Filter, guarded[0].Filter = queryFilter(false), queryFilter(true)
+	plain[0].Filter, guarded[0].Filter = hasQueryLogFilter(false), hasQueryLogFilter(true)
 	return append(plain, guarded...), nil
 }
 
-func queryFilter(want bool) *accesslogv3.AccessLogFilter {
+func hasQueryLogFilter(want bool) *accesslogv3.AccessLogFilter {
 	m := header(":path", &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: "?"}})
 	m.InvertMatch, m.TreatMissingHeaderAsEmpty = !want, true
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_HeaderFilter{
@@ -124,12 +127,12 @@ func queryFilter(want bool) *accesslogv3.AccessLogFilter {
 // urlAttribute is the span attribute in which Envoy records the URL, with at most 256 bytes of the path.
 const urlAttribute = "http.url"
 
-// attributes returns the attributes of each span. If queries are hidden, it adds an attribute that replaces Envoy's own
-// URL. Only sampled spans evaluate the attributes.
+// attributes returns the attributes of each span. If queries are hidden, it adds an http.url attribute that hides them,
+// which overrides the one that Envoy records. Envoy evaluates the attributes only for sampled spans.
 func (t *Tracing) attributes() []Attribute {
 	if !t.HidesQueries || slices.ContainsFunc(t.Attributes, func(a Attribute) bool { return a.Name == urlAttribute }) {
 		return t.Attributes
 	}
 	return append(slices.Clip(t.Attributes), Attribute{Name: urlAttribute,
-		Format: "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%" + originalPath.safeQuery + ":256%"})
+		Format: "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%" + originalPathCommand.safeQueryCommand + ":256%"})
 }

@@ -24,20 +24,22 @@ func IgnoreUpgrades(m *hcmv3.HttpConnectionManager) {
 	m.HttpProtocolOptions.IgnoreHttp_11Upgrade = ignoredUpgrades(nil)
 }
 
-// ignoredUpgrades matches the upgrade offers that Envoy removes from requests before it chooses a route: all protocols
-// except websocket and the protocols in passed. A server may ignore an upgrade offer (RFC 9110, section 7.8), but Envoy
-// would answer 403. Apache's HttpClient, and with it every Spring application, offers an upgrade to TLS.
+// ignoredUpgrades returns matchers for the upgrade offers that Envoy removes from requests before it chooses a route:
+// all protocols except websocket and those listed in the argument. A server may ignore an upgrade offer (RFC 9110,
+// section 7.8), but by default Envoy answers 403. That would break Apache's HttpClient, and with it every Spring
+// application, which offers an upgrade to TLS.
 //
-// RE2 has no negation, so the pattern has one alternative for each length of a common prefix. The alternatives form a
-// single expression, because each expression costs 3 KiB in every connection manager. For the protocols in passed, the
-// pattern tests only the first two letters, because their whole names would cost 19 KiB.
-func ignoredUpgrades(passed []string) []*matcherv3.StringMatcher {
+// RE2 has no negation, so "not websocket" needs one alternative for each position at which a value can first differ
+// from that word. The alternatives form a single expression, because each expression costs 3 KiB in every connection
+// manager. For the listed protocols, the pattern tests only the first two letters, because their whole names would cost
+// 19 KiB.
+func ignoredUpgrades(notIgnored []string) []*matcherv3.StringMatcher {
 	rest := "."
 	for i := len(websocket) - 1; i > 0; i-- {
 		rest = "$|[^" + websocket[i:i+1] + "]|" + websocket[i:i+1] + "(?:" + rest + ")"
 	}
 	initials, others := websocket[:1], websocket[:1]+"(?:"+rest+")"
-	for _, protocol := range passed {
+	for _, protocol := range notIgnored {
 		protocol = strings.ToLower(protocol)
 		initials += protocol[:1]
 		others += "|" + protocol[:1] + "(?:$|[^" + protocol[1:2] + "])"

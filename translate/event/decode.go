@@ -17,15 +17,15 @@ import (
 // quantities whose arithmetic takes hours, such as 1e-999999999. So users' objects must be converted to typed values
 // only through Decode.
 
-// maxQuantityLength is the maximum length of a quantity in JSON.
+// maxQuantityLength is the maximum length, in bytes of JSON, of a resource.Quantity that Decode accepts.
 const maxQuantityLength = 128
 
-// hugeExponent matches an exponent of four digits or more. The cost of a quantity grows with the value of its exponent.
-var hugeExponent = regexp.MustCompile(`[eE][+-]?0*[1-9][0-9]{3}`)
+// hugeExponentRE matches an exponent of four digits or more. The cost of a quantity grows with the value of its exponent.
+var hugeExponentRE = regexp.MustCompile(`[eE][+-]?0*[1-9][0-9]{3}`)
 
 var decodeOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false),
 	jsonv2.WithUnmarshalers(jsonv2.UnmarshalFunc(func(text []byte, q *resource.Quantity) error {
-		if len(text) > maxQuantityLength || hugeExponent.Match(text) {
+		if len(text) > maxQuantityLength || hugeExponentRE.Match(text) {
 			return resource.ErrNumeric
 		}
 		return q.UnmarshalJSON(text)
@@ -44,7 +44,7 @@ func (e *FieldError) Error() string {
 }
 
 // Decode decodes the JSON of an object, of a part of an object, or of a list of objects. It takes time proportional to
-// the size of the input, and ignores unknown fields. After an error, into is partly filled.
+// the size of the input, and ignores unknown fields. After an error, the destination may be partly filled.
 func Decode(text []byte, into any) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -89,9 +89,9 @@ func describeType(t reflect.Type) string {
 	return "a " + t.Kind().String()
 }
 
-// AnnotationUnreadable marks a placeholder. A source delivers a placeholder instead of an object that exists, but that
-// Decode cannot decode or that has lost a field. A placeholder has only the metadata, the status and a policy's
-// targets. The annotation's value says what is wrong, and what to do.
+// AnnotationUnreadable marks an object as a placeholder. An event source delivers a placeholder instead of a real
+// object that Decode cannot decode, or that has lost a field. A placeholder has only the real object's metadata and
+// status, and for a policy its targets. The annotation's value says what is wrong, and what to do.
 const AnnotationUnreadable = "fleetgate.io/unreadable"
 
 // Unreadable returns why the object of an event is only a placeholder, or "" if it is the real object.

@@ -26,9 +26,9 @@ import (
 var requirementByField = map[string]Requirement{"authentication": Credentials, "claims": Claims,
 	"rateLimits": WithinLimits}
 
-// checkPolicies follows the probe through the AccessPolicies in policies. It returns why a policy denies the request or
-// the client's address. It returns "" if no policy does, or if the result depends on unknown facts. q is empty for L4
-// routes.
+// checkPolicies evaluates the given AccessPolicies for the probe. It returns why a policy denies the request or the
+// client's address. It returns "" if no policy does, or if the result depends on facts that the probe lacks. The
+// Request is empty for L4 routes.
 func (t *trace) checkPolicies(policies []assemble.Applied, q Request) (refusal string) {
 	for _, a := range policies {
 		if a.Guard == nil || a.ReplacedBy != nil {
@@ -51,7 +51,7 @@ func (t *trace) checkPolicies(policies []assemble.Applied, q Request) (refusal s
 		if !t.isL4 {
 			refusal = t.checkRequest(a, q)
 			if refusal != "" {
-				// A client whose address is not allowed gets the same answer.
+				// The request is denied whatever its address is, so the answer does not depend on the address.
 				t.answer.Requires = slices.DeleteFunc(t.answer.Requires, func(r Requirement) bool {
 					return r == AllowedAddress
 				})
@@ -106,7 +106,7 @@ func (p Probe) clientAddress(m *hcmv3.HttpConnectionManager, forwarded string) n
 	entries := strings.Split(forwarded, ",")
 	if len(m.OriginalIpDetectionExtensions) > 0 && forwarded != "" {
 		config := unpack[xffv3.XffConfig](m.OriginalIpDetectionExtensions[0].TypedConfig)
-		return lastUntrusted(entries, config.GetXffTrustedCidrs().GetCidrs())
+		return lastUntrustedAddress(entries, config.GetXffTrustedCidrs().GetCidrs())
 	}
 	if at := len(entries) - int(m.XffNumTrustedHops); at >= 0 && at < len(entries) {
 		if client, err := netip.ParseAddr(strings.TrimSpace(entries[at])); err == nil {
@@ -116,8 +116,8 @@ func (p Probe) clientAddress(m *hcmv3.HttpConnectionManager, forwarded string) n
 	return p.From
 }
 
-// lastUntrusted returns the last entry of X-Forwarded-For that is outside the trusted ranges, or else the first entry.
-func lastUntrusted(entries []string, trusted []*corev3.CidrRange) netip.Addr {
+// lastUntrustedAddress returns the last entry of X-Forwarded-For that is outside the trusted ranges, or else the first entry.
+func lastUntrustedAddress(entries []string, trusted []*corev3.CidrRange) netip.Addr {
 	client := oneform.UnknownClient
 	for _, text := range slices.Backward(entries) {
 		text = strings.TrimSpace(text)
@@ -129,7 +129,7 @@ func lastUntrusted(entries []string, trusted []*corev3.CidrRange) netip.Addr {
 			return oneform.UnknownClient
 		}
 		client = address
-		if !slices.ContainsFunc(trusted, Probe{From: address}.comesFrom) {
+		if !slices.ContainsFunc(trusted, Probe{From: address}.comesFromRange) {
 			break
 		}
 	}

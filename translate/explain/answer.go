@@ -23,8 +23,10 @@ type Probe struct {
 
 // Answer describes what the Envoys of one Gateway do with a Probe.
 type Answer struct {
-	Listens  bool           // the Gateway has a listener on the port
-	Listener string         // empty if unknown, or if the listeners of the port share one filter chain
+	Listens bool // the Gateway has a listener on the port
+	// name of the Gateway listener that gets the probe; empty if unknown, or if the port's listeners share one filter
+	// chain
+	Listener string
 	Hostname string         // the most specific hostname that matches
 	Route    string         // "Kind namespace/name, rule N, match N"; empty if no route is involved
 	Object   record.Object  // the kind, namespace and name of the object in Route
@@ -33,7 +35,8 @@ type Answer struct {
 	Others   []string
 	Outcomes []Outcome
 	Requires []Requirement
-	// Authorizers identifies the settings of the rule's ExternalAuth filters. It is empty if the rule has none.
+	// Authorizers is a fingerprint of the settings of the rule's ExternalAuth filters, for comparing answers. It is
+	// empty if the rule has no such filter.
 	Authorizers string
 	Policies    []Policy   // ordered from the Gateway to the rule, followed by the backends' policies
 	Selectors   []Selector // in the order of Policies

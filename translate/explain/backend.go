@@ -67,7 +67,8 @@ func (t *trace) clusterOutcome(cluster string, r *routev3.Route) Outcome {
 	return Outcome{Action: Forward, Backend: b}
 }
 
-// backendKey reverses record.ClusterName. It returns false for a cluster that stands for an invalid backend.
+// backendKey returns the record key of the backend that an Envoy cluster is named after: see record.ClusterName. It
+// returns false for a cluster that stands for an invalid backend.
 func backendKey(cluster string) (record.Key, bool) {
 	member, namespace, name, ok := backendref.CutCluster(cluster)
 	if !ok {
@@ -237,5 +238,5 @@ func (t *trace) backendProblem(k record.Key, symptom string) string {
 
 // isFixedResponse reports whether a setting is a RouteFilter that gives a fixed response.
 func isFixedResponse(s record.Setting) bool {
-	return filterkind.MemberKind(s.Field).Access == filterkind.Responds
+	return filterkind.KindOfRouteFilterField(s.Field).Access == filterkind.Responds
 }

@@ -37,8 +37,8 @@ type trace struct {
 	err          error // error of the first resource that could not be decoded
 }
 
-// errChanged means that the listener referred to a resource that has been removed in the meantime.
-var errChanged = errors.New("the configuration is changing: try again")
+// errConfigChanged means that the listener referred to a resource that has been removed in the meantime.
+var errConfigChanged = errors.New("the configuration is changing: try again")
 
 // Gateway returns what the Envoys of a Gateway do with a probe, once they have received their current configuration.
 func Gateway(state *assemble.State, gateway record.Key, p Probe) (Answer, error) {
@@ -158,11 +158,12 @@ func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv
 	best, server := -1, t.serverName()
 	for _, c := range chains {
 		names, ranges := c.GetFilterChainMatch().GetServerNames(), c.GetFilterChainMatch().GetDirectSourcePrefixRanges()
-		// checkPolicies checks the addresses instead, because it can name the policy.
+		// Skip the chain that closes the connections of denied clients. checkPolicies checks the client's address
+		// instead, because it can name the policy that denies it.
 		if strings.HasSuffix(c.Name, "#refused") {
 			continue
 		}
-		if len(ranges) > 0 && !slices.ContainsFunc(ranges, t.comesFrom) {
+		if len(ranges) > 0 && !slices.ContainsFunc(ranges, t.comesFromRange) {
 			t.noteUntrustedClient()
 			continue
 		}
@@ -186,7 +187,7 @@ func (t *trace) noteUntrustedClient() {
 	}
 }
 
-func (p Probe) comesFrom(r *corev3.CidrRange) bool {
+func (p Probe) comesFromRange(r *corev3.CidrRange) bool {
 	address, err := netip.ParseAddr(r.AddressPrefix)
 	return err == nil && netip.PrefixFrom(address, int(r.PrefixLen.GetValue())).Contains(p.From)
 }
@@ -218,7 +219,7 @@ func (t *trace) traceChain(chain *listenerv3.FilterChain) {
 	t.traceRequest(manager)
 }
 
-// managerOf returns the connection manager of a chain, or nil if the chain forwards bytes.
+// managerOf returns the HTTP connection manager of a filter chain, or nil if the chain is a TCP proxy.
 func (t *trace) managerOf(chain *listenerv3.FilterChain) *hcmv3.HttpConnectionManager {
 	config := t.lastFilterConfig(chain)
 	return memoize(t, config, func() *hcmv3.HttpConnectionManager { return unpack[hcmv3.HttpConnectionManager](config) })
@@ -233,7 +234,7 @@ func (t *trace) lastFilterConfig(chain *listenerv3.FilterChain) *anypb.Any {
 	}
 	e, _, ok := loadResource[corev3.TypedExtensionConfig](t, resource.Extension, f.Name)
 	if !ok {
-		t.err = cmp.Or(t.err, errChanged)
+		t.err = cmp.Or(t.err, errConfigChanged)
 	}
 	return e.TypedConfig
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// deniedByGlobalPolicy follows a request through the global policies, which run before all other filters, and reports
-// whether a policy denies it. If so, it completes the answer, which still names the route that the request is meant
-// for.
+// deniedByGlobalPolicy evaluates the global policies, which run before all other filters, and reports whether one of
+// them denies the request. If so, it adds the 403 outcome to the answer, together with the route that the request would
+// have matched.
 func (t *trace) deniedByGlobalPolicy(m *hcmv3.HttpConnectionManager, config *routev3.RouteConfiguration,
 	q Request) bool {
 	globals := t.state.GlobalPolicies(t.gateway)
@@ -21,7 +21,8 @@ func (t *trace) deniedByGlobalPolicy(m *hcmv3.HttpConnectionManager, config *rou
 		return false
 	}
 	s := t.selectRoutes(config, q)
-	// Only a route enables the global filter: see envoy.RunGlobalFilter.
+	// If the global filter is disabled by default, it runs only for requests that match a route: see
+	// envoy.RunGlobalFilter.
 	if len(s.Routes) == 0 && m.HttpFilters[0].Disabled {
 		return false
 	}
@@ -39,11 +40,11 @@ func (t *trace) deniedByGlobalPolicy(m *hcmv3.HttpConnectionManager, config *rou
 	return true
 }
 
-// l4GlobalPolicies returns the part of the global policies that an L4 route enforces: their addresses. A UDP route
-// enforces no global policy.
-func (t *trace) l4GlobalPolicies(datagrams bool) (out []assemble.Applied) {
+// l4GlobalPolicies returns the global policies, reduced to what an L4 route enforces: their client address rules. A UDP
+// route enforces no global policy.
+func (t *trace) l4GlobalPolicies(isUDP bool) (out []assemble.Applied) {
 	for _, a := range t.state.GlobalPolicies(t.gateway) {
-		if a.Guard.Addresses != nil && !datagrams {
+		if a.Guard.Addresses != nil && !isUDP {
 			a.Settings = slices.DeleteFunc(slices.Clone(a.Settings),
 				func(s record.Setting) bool { return !strings.HasPrefix(s.Field, "addresses.") })
 			out = append(out, a)

@@ -34,7 +34,8 @@ func (t *trace) readListeners() (out []listener) {
 	return out
 }
 
-// listenerProblem returns the problem of the port's listener that best matches a host, or "" if that listener has none.
+// listenerProblem finds the listener on the probe's port whose hostname best matches a host. It returns why that
+// listener is not accepted or has unresolved references, or "" if it has no such problem.
 func (t *trace) listenerProblem(host string) string {
 	best, why, port := -1, "", t.port()
 	for _, l := range t.listeners() {

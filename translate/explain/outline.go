@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The functions in this file explain the parts of a Gateway without a request. The zero key stands for any Gateway.
+// The functions in this file describe a Gateway's backends and policies without tracing a request. Where they take the
+// key of a Gateway, the zero key stands for any Gateway.
 
 // Destination is a backend with its endpoints.
 type Destination struct {
@@ -65,7 +66,8 @@ func LacksEndpoints(state *assemble.State, backend record.Key) bool {
 	return known && countReady(groups) == 0
 }
 
-// BackendOf returns the backend of a record, without its endpoints.
+// BackendOf returns the kind, namespace, name and port of the backend with the given record key. Endpoints is left at
+// zero.
 func BackendOf(backend record.Key) Backend { return *backendOf(backend) }
 
 func loadAssignmentOf(state *assemble.State, fleet string,

@@ -22,7 +22,7 @@ type Policy struct {
 	Problem  string    `json:"problem,omitempty"` // why the policy denies all requests
 	// ReplacedBy is the AccessPolicy of a listener or a rule that applies instead.
 	ReplacedBy string `json:"replacedBy,omitempty"`
-	// Global means that the policy applies to all clusters. Its object is in the home cluster.
+	// Global means that the policy applies to all member clusters. The policy object itself is in the home cluster.
 	Global bool `json:"global,omitempty"`
 	// Owner holds the kind, namespace and name of the object in Target.
 	Owner record.Object `json:"owner,omitzero"`
@@ -90,13 +90,13 @@ func (t *trace) hasPolicy(p Policy) bool {
 	})
 }
 
-// markOverridden marks the TrafficPolicy settings that the more specific policy by also sets. The text where is
-// appended to that policy's name.
-func markOverridden(policies []Policy, by Policy, where string) {
+// markOverridden sets OverriddenBy on the TrafficPolicy settings in policies that a more specific policy also sets.
+// OverriddenBy becomes that policy's name, followed by the given suffix.
+func markOverridden(policies []Policy, overriding Policy, suffix string) {
 	for _, p := range policies {
 		for i, s := range p.Settings {
-			if p.Kind == record.TrafficPolicy && by.Kind == record.TrafficPolicy && by.hasField(s.Field) {
-				p.Settings[i].OverriddenBy = by.String() + where
+			if p.Kind == record.TrafficPolicy && overriding.Kind == record.TrafficPolicy && overriding.hasField(s.Field) {
+				p.Settings[i].OverriddenBy = overriding.String() + suffix
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (p Policy) hasField(field string) bool {
 	return slices.ContainsFunc(p.Settings, func(s Setting) bool { return s.Field == field })
 }
 
-// servedRoute returns the version of a route that the fleet is served, or an empty route if there is none.
+// servedRoute returns the version of a route that is served to the fleet's proxies, or an empty route if there is none.
 func (t *trace) servedRoute(k record.Key) *record.Route {
 	served, _ := t.state.InEffect(t.fleet, k)
 	if route, ok := served.Value.(*record.Route); ok {
@@ -153,8 +153,8 @@ func (t *trace) appliesByTargetRef(a record.Attached, route record.Object) bool 
 	return t.hasTarget(a, route)
 }
 
-// hasTarget reports whether a policy that an object lists also targets that object. It returns true if the policy's
-// record is missing.
+// hasTarget reports whether an attached policy names the given object in its targetRefs. It returns true if the
+// policy's record is missing.
 func (t *trace) hasTarget(a record.Attached, o record.Object) bool {
 	served, _ := t.state.InEffect(t.fleet, a.Key(t.gateway.Cluster))
 	p, ok := served.Value.(*record.Policy)
@@ -162,8 +162,8 @@ func (t *trace) hasTarget(a record.Attached, o record.Object) bool {
 		slices.Contains(p.Targets, record.Target{Kind: o.Kind, Name: o.Name, Section: a.Section})
 }
 
-// addBackendPolicies adds the policies of a backend to the answer. The backend's record lists the route's policies
-// first.
+// addBackendPolicies adds the policies of a backend to the answer. The backend's record lists the policies that come
+// from the route before those that target the backend itself.
 func (t *trace) addBackendPolicies(k record.Key) {
 	served, _ := t.state.InEffect(t.fleet, k)
 	owner := record.Object{Namespace: k.Namespace}

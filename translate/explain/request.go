@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// joinedHeaders lists the most common of Envoy's "inline" headers. Envoy joins their lines with commas on arrival.
-var joinedHeaders = []string{"accept", "accept-encoding", "access-control-request-headers",
+// commaJoinedHeaders lists the most common of Envoy's "inline" headers. Envoy joins their lines with commas on arrival.
+var commaJoinedHeaders = []string{"accept", "accept-encoding", "access-control-request-headers",
 	"access-control-request-method", "authorization", "cache-control", "connection", "content-encoding", "content-type",
 	"if-match", "if-none-match", "origin", "pragma", "referer", "te", "upgrade", "user-agent", "via", "x-forwarded-for",
 	"x-forwarded-host", "x-forwarded-port", "x-forwarded-proto", "x-request-id"}
@@ -64,7 +64,7 @@ func (p Probe) headers() map[string]string {
 		switch before, repeated := out[name]; {
 		case !repeated || name == "host":
 			out[name] = value
-		case slices.Contains(joinedHeaders, name):
+		case slices.Contains(commaJoinedHeaders, name):
 			out[name] = before + "," + value
 		default:
 			out[name] = before + "\n" + value
@@ -145,8 +145,8 @@ func (t *trace) mutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutati
 	return memoize(t, e, func() *earlyv3.HeaderMutation { return unpack[earlyv3.HeaderMutation](e.TypedConfig) })
 }
 
-// addHeaders adds the headers with which Envoy describes a request. If the request still has one of these headers, it
-// came from a trusted proxy.
+// addHeaders adds the headers that Envoy sets itself, such as X-Forwarded-For and X-Request-Id. If the request still
+// has one of these headers after removeHeaders, the header came from a trusted proxy.
 func (t *trace) addHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
 	scheme, client := "http", "192.0.2.1" // This address is reserved for documentation, so no route is meant for it.
 	if t.usesTLS() {
@@ -170,8 +170,8 @@ func (t *trace) addHeaders(m *hcmv3.HttpConnectionManager, header map[string]str
 	}
 }
 
-// noteMatchedHeaders adds a note for each header that affects the choice of route, if Envoy has changed the header or
-// its value is unknown.
+// noteMatchedHeaders adds a note for each header that the evaluated routes match on, if Envoy has changed or removed
+// the header, or if its value is unknown.
 func (t *trace) noteMatchedHeaders(s Selection, q Request) {
 	sent, names := t.headers(), map[string]bool{}
 	for _, r := range slices.Concat(s.passed, s.Routes[:min(len(s.Routes), 1)]) {
@@ -209,8 +209,9 @@ func (t *trace) routeConfigName(m *hcmv3.HttpConnectionManager, host string) str
 	return m.GetRds().GetRouteConfigName()
 }
 
-// scopedConfigName returns the name of the RouteConfiguration that scoped routes replace. That name is the prefix of
-// the header value that selects the scope: see envoy.ScopeRoutes.
+// scopedConfigName reports whether a connection manager uses scoped routes, and if so returns the base name of their
+// RouteConfigurations. It takes that name from the start of the header value that selects the scope: see
+// envoy.ScopeRoutes.
 func (t *trace) scopedConfigName(m *hcmv3.HttpConnectionManager) (string, bool) {
 	for _, e := range m.EarlyHeaderMutationExtensions {
 		for _, mutation := range t.mutationOf(e).GetMutations() {

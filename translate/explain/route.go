@@ -23,7 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// routeOrigin is the part of an object that an Envoy route was compiled from.
+// routeOrigin identifies the Gateway API route, rule and match that an Envoy route was compiled from.
 type routeOrigin struct {
 	key         record.Key
 	rule, match int
@@ -78,7 +78,8 @@ func (t *trace) traceRouting(config *routev3.RouteConfiguration, q Request) {
 		host = t.hostPolicies(s.Domain)
 	}
 	// Envoy draws one random number for each request, and takes the first route whose runtime fraction is above that
-	// number. A proxy's bootstrap sets the fraction of the directory route to 100%.
+	// number. The route to the directory listener (see traceDirectory) counts as 100%, because a proxy's bootstrap sets
+	// its runtime key to that value.
 	const million = 1_000_000
 	taken := uint32(0)
 	for _, r := range s.Routes {
@@ -158,7 +159,7 @@ func (t *trace) traceFilters(host assemble.HostPolicies, r *routev3.Route, q Req
 		return &Outcome{Action: Respond, Status: 413, Reason: why}
 	}
 	t.dropHeaders(q, headerplan.RemovedInRoute(r))
-	own = headerplan.Order(own, func(a assemble.Applied) headerplan.Check {
+	own = headerplan.SortByHeaderDependencies(own, func(a assemble.Applied) headerplan.Check {
 		if !a.Enforces() || a.ReplacedBy != nil {
 			return headerplan.Check{}
 		}
@@ -180,16 +181,16 @@ func (t *trace) traceFilters(host assemble.HostPolicies, r *routev3.Route, q Req
 // filters.
 const failClosedRouteName = "fleetgate/filter-cannot-run"
 
-// traceAction adds the outcomes for a route's share of the requests. plain means that all routes use the
-// LocationFilter.
-func (t *trace) traceAction(percent float64, r *routev3.Route, q Request, plain bool) {
+// traceAction adds the outcomes of a route's action for the given percentage of the requests. The last argument says
+// that the RouteConfiguration enables envoy.LocationFilter for all routes, which removes default ports from redirects.
+func (t *trace) traceAction(percent float64, r *routev3.Route, q Request, allStripDefaultPort bool) {
 	switch action := r.Action.(type) {
 	case *routev3.Route_Redirect:
 		to := redirectLocation(action.Redirect, q)
-		if _, own := r.TypedPerFilterConfig[envoy.LocationFilter]; own || plain {
+		if _, own := r.TypedPerFilterConfig[envoy.LocationFilter]; own || allStripDefaultPort {
 			to = defaultPortRE.ReplaceAllString(to, "$1$2$3$4")
 		}
-		t.addOutcome(percent, Outcome{Action: Redirect, Status: redirectStatus[action.Redirect.ResponseCode], Location: to})
+		t.addOutcome(percent, Outcome{Action: Redirect, Status: statusByRedirectCode[action.Redirect.ResponseCode], Location: to})
 	case *routev3.Route_Route:
 		if cluster := action.Route.GetCluster(); resource.IsDirectory(cluster) {
 			t.traceDirectory(percent, cluster, q)
@@ -248,7 +249,7 @@ func (t *trace) whyRuleResponds(o routeOrigin, r *routev3.Route) string {
 	return t.ruleProblem(o.key, o.rule)
 }
 
-var redirectStatus = map[routev3.RedirectAction_RedirectResponseCode]int{
+var statusByRedirectCode = map[routev3.RedirectAction_RedirectResponseCode]int{
 	routev3.RedirectAction_MOVED_PERMANENTLY: 301, routev3.RedirectAction_FOUND: 302,
 	routev3.RedirectAction_SEE_OTHER: 303, routev3.RedirectAction_TEMPORARY_REDIRECT: 307,
 	routev3.RedirectAction_PERMANENT_REDIRECT: 308,
@@ -284,9 +285,9 @@ func rewritePath(s *matcherv3.RegexMatchAndSubstitute, path string) string {
 	if s == nil || expr == nil {
 		return path
 	}
-	return expr.ReplaceAllString(path, goSubstitution.Replace(s.Substitution))
+	return expr.ReplaceAllString(path, re2ToGoSubstitution.Replace(s.Substitution))
 }
 
-// goSubstitution converts a substitution from the syntax of RE2 to that of Go.
-var goSubstitution = strings.NewReplacer(`\\`, `\`, "$", "$$", `\1`, "${1}", `\2`, "${2}", `\3`, "${3}", `\4`, "${4}",
+// re2ToGoSubstitution converts a substitution from the syntax of RE2 to that of Go.
+var re2ToGoSubstitution = strings.NewReplacer(`\\`, `\`, "$", "$$", `\1`, "${1}", `\2`, "${2}", `\3`, "${3}", `\4`, "${4}",
 	`\5`, "${5}", `\6`, "${6}", `\7`, "${7}", `\8`, "${8}", `\9`, "${9}")

@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
-// tristate says whether a condition of an AccessPolicy holds for a probe. The minimum of several values is their
-// conjunction.
+// tristate says whether a condition of an AccessPolicy holds for a probe: no, maybe or yes. The values are ordered so
+// that min is AND, and max is OR.
 type tristate int
 
 const (
@@ -30,21 +30,21 @@ func tristateOf(holds bool) tristate {
 	return no
 }
 
-// evaluator evaluates the conditions of AccessPolicies for one request.
-type evaluator struct {
+// conditionEvaluator evaluates the conditions of AccessPolicies for one request.
+type conditionEvaluator struct {
 	Request
 	client      Probe         // only From is set; it is invalid if the address is unknown
-	anonymous   bool          // the request has no claims
+	anonymous   bool          // the request is not authenticated, so it has no token claims
 	authHeaders []string      // the headers that auth checks have set, to unknown values
 	dependsOn   []Requirement // the requirements that have made a condition evaluate to maybe
 }
 
-func (t *trace) newEvaluator(q Request, anonymous bool) *evaluator {
-	return &evaluator{Request: q, client: Probe{From: t.client}, anonymous: anonymous, authHeaders: t.authHeaders}
+func (t *trace) newEvaluator(q Request, anonymous bool) *conditionEvaluator {
+	return &conditionEvaluator{Request: q, client: Probe{From: t.client}, anonymous: anonymous, authHeaders: t.authHeaders}
 }
 
 // evalMarshalled evaluates a marshalled RBAC principal. An empty principal never holds.
-func (j *evaluator) evalMarshalled(principal []byte) tristate {
+func (j *conditionEvaluator) evalMarshalled(principal []byte) tristate {
 	p := new(rbacv3.Principal)
 	if len(principal) == 0 || proto.Unmarshal(principal, p) != nil {
 		return no
@@ -57,7 +57,7 @@ func (j *evaluator) evalMarshalled(principal []byte) tristate {
 	return out
 }
 
-func (j *evaluator) eval(p *rbacv3.Principal) (out tristate) {
+func (j *conditionEvaluator) eval(p *rbacv3.Principal) (out tristate) {
 	switch id := p.Identifier.(type) {
 	case *rbacv3.Principal_AndIds:
 		out = yes
@@ -79,7 +79,7 @@ func (j *evaluator) eval(p *rbacv3.Principal) (out tristate) {
 		j.dependsOn, out = append(j.dependsOn, Claims), maybe
 	case *rbacv3.Principal_RemoteIp:
 		if j.client.From.IsValid() {
-			return tristateOf(j.client.comesFrom(id.RemoteIp))
+			return tristateOf(j.client.comesFromRange(id.RemoteIp))
 		}
 		j.dependsOn, out = append(j.dependsOn, AllowedAddress), maybe
 	case *rbacv3.Principal_SourcedMetadata:
@@ -92,7 +92,7 @@ func (j *evaluator) eval(p *rbacv3.Principal) (out tristate) {
 	return out
 }
 
-func (j *evaluator) matchesHeader(h *routev3.HeaderMatcher) bool {
+func (j *conditionEvaluator) matchesHeader(h *routev3.HeaderMatcher) bool {
 	value, present := j.Header[h.Name]
 	switch h.Name {
 	case ":method":
@@ -117,9 +117,9 @@ func matchesPolicyString(m *matcherv3.StringMatcher, value string) bool {
 	return matchesString(m, value)
 }
 
-// checkRules returns why the rules of a policy deny a request. It returns "" if the rules may allow some client, and
-// then adds the requirements that this depends on.
-func (t *trace) checkRules(a assemble.Applied, j *evaluator) (refusal string) {
+// checkRules returns why the rules of a policy deny a request. If the rules may allow it, checkRules returns "", and
+// adds to the answer what a client then needs, such as token claims or an allowed address.
+func (t *trace) checkRules(a assemble.Applied, j *conditionEvaluator) (refusal string) {
 	if len(a.Guard.Rules) == 0 {
 		return ""
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Selector is a rule, a skipAuthentication entry or a rate limit of an enforced AccessPolicy. A policy's rate limits
-// are listed only if at least one has a match.
+// Selector is an entry of an enforced AccessPolicy that selects requests: a rule, a skipAuthentication entry or a rate
+// limit. A policy's rate limits are listed only if at least one of them is restricted to matching requests.
 type Selector struct {
 	*record.AccessRule
 	Policy string // as Policy.String returns it
@@ -22,7 +22,7 @@ func (t *trace) addSelectors(policies []assemble.Applied, q Request) {
 	if t.answer.Selectors != nil {
 		return
 	}
-	j := evaluator{Request: q}
+	j := conditionEvaluator{Request: q}
 	for _, a := range append(t.state.GlobalPolicies(t.gateway), policies...) {
 		if !a.Enforces() || a.ReplacedBy != nil {
 			continue

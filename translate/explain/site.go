@@ -24,7 +24,7 @@ type Site struct {
 	Matches []Match // set only for an HTTP or HTTPS site
 }
 
-// Match is an Envoy route that was compiled from a match of a route.
+// Match is an Envoy route that was compiled from one match in a rule of an HTTPRoute or a GRPCRoute.
 type Match struct {
 	Name   string // as in Answer.Route
 	Route  *routev3.Route
@@ -49,7 +49,8 @@ func (m Match) Backends() (out []Backend) {
 func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
 	t := r.newTrace(gateway, Probe{})
 	seen := map[string]bool{}
-	// Conflicted listeners come last, because a listener that has lost its port does not have the port's protocol.
+	// Process conflicted listeners last. The first listener of a port determines the scheme of its sites, and a
+	// conflicted listener may have a protocol that the port does not serve.
 	var sound, conflicted []listener
 	for _, l := range t.listeners() {
 		if meta.IsStatusConditionTrue(l.conditions, "Conflicted") {
@@ -75,7 +76,7 @@ func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
 	return out, t.err
 }
 
-// sitesOf returns the sites of a filter chain. l is any listener of the chain's port. seen holds the
+// sitesOf returns the sites of a filter chain. The listener may be any listener of the chain's port. seen holds the
 // RouteConfigurations that are already listed.
 func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[string]bool) (out []Site) {
 	if len(chain.Filters) == 0 {
@@ -95,7 +96,7 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 	for _, site.Domain = range names {
 		out = append(out, site)
 	}
-	for _, host := range t.hostsOf(manager, seen) {
+	for _, host := range t.unseenVirtualHosts(manager, seen) {
 		site.Matches = t.matchesOf(host)
 		if len(host.Routes) > 0 && isForOtherListener(host.Routes[0]) {
 			continue
@@ -109,8 +110,8 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 	return out
 }
 
-// hostsOf returns the virtual hosts of a connection manager. m may be nil.
-func (t *trace) hostsOf(m *hcmv3.HttpConnectionManager, seen map[string]bool) []*routev3.VirtualHost {
+// unseenVirtualHosts returns the virtual hosts of a connection manager. m may be nil.
+func (t *trace) unseenVirtualHosts(m *hcmv3.HttpConnectionManager, seen map[string]bool) []*routev3.VirtualHost {
 	if m == nil || m.GetRouteConfig() != nil {
 		return m.GetRouteConfig().GetVirtualHosts()
 	}

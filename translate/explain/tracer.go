@@ -88,7 +88,7 @@ func (d Domains[T]) Covering(host string) []T {
 }
 
 // itemsForHost returns the items whose domains cover a host, in their original order. An item without domains covers
-// any host. owner is the key under which the index of the items is cached.
+// any host. It builds an index from domains to items, and caches the index under the key owner.
 func itemsForHost[T any](t *trace, owner any, items []T, domains func(T) []string, host string) (out []T) {
 	if len(items) == 0 {
 		return nil

@@ -9,7 +9,7 @@
 //
 //	Compiler int `cbor:",omitempty" level:"2"`
 //
-// Needs reads these tags, so the check before a write cannot miss a field.
+// Needs computes the level of a value from these tags, so checking a value with it before a write covers every field.
 package format
 
 import (
@@ -33,12 +33,12 @@ const (
 	MissingKinds = 3
 	// Rotating allows key rotation.
 	Rotating = 2
-	// Resolving lets route records keep their specs. The references of an earlier version can then be resolved while
-	// that version is served, and a deleted route can be rolled back.
+	// Resolving lets route records keep their specs. While an earlier version of a route is still served, its
+	// references can then be resolved again, and a deleted route can be rolled back.
 	Resolving = 3
 	// PlatformFields allows the fields of an EnvoyFleet that adapt a fleet to a platform.
 	PlatformFields = 3
-	// Confirming means that shard owners answer calls that ask whether endpoints are current.
+	// Confirming lets a replica ask the owner of a shard whether the shard's endpoints are up to date.
 	Confirming = 3
 	// Placeholders allows a placeholder for a record that cannot be compiled yet.
 	Placeholders = 3
@@ -64,7 +64,8 @@ const (
 	Timing = 5
 	// NamedAuthHeaders makes ExternalAuth copy only the headers that allowedResponseHeaders names.
 	NamedAuthHeaders = 6
-	// Servers makes the backends of authorization servers strict: see record.Backend.
+	// Servers sets record.Backend.Strict for authorization servers, which drops their hop-by-hop response headers and
+	// the hash settings that need a client connection.
 	Servers = 6
 	// RedirectFirst lets a redirect to HTTPS answer before authentication runs.
 	RedirectFirst = 6
@@ -74,14 +75,14 @@ const (
 	// EarlierListeners removes references from the last good version of a Gateway or a ListenerSet when no
 	// ReferenceGrant allows them any more.
 	EarlierListeners = 6
-	// Claims makes every listener reserve its hostname while it is invalid. If a policy or a protected route has a
-	// broken reference to a section, everything that the reference may be meant for fails closed.
+	// Claims makes every listener reserve its hostname while the listener is invalid. Also, if a policy or a protected
+	// route has a broken reference to a section, every section that the reference may have meant fails closed.
 	Claims = 6
 	// Notices lets the record of a route say which settings have only a limited effect. Older replicas would report a
 	// notice as a problem.
 	Notices = 6
-	// Proven lets a record keep the last version that proxies have accepted, and lets the log say which version that
-	// is.
+	// Proven lets a record keep its last version that proxies have accepted, and lets a log entry mark a version as
+	// accepted.
 	Proven = 7
 	// AccessRules allows several issuers, alternative authentication methods, rules and Report mode in an AccessPolicy.
 	AccessRules = 8
@@ -93,12 +94,13 @@ const (
 	ForwardedHeaders = 8
 	// SkippedCredentials makes an unusable password or API key deny only its own user.
 	SkippedCredentials = 8
-	// CarefulCompression disables Zstd for streamed responses, and keeps headers from describing bytes that the client
-	// does not receive.
+	// CarefulCompression disables Zstd for streamed responses, and keeps a response's headers from describing the
+	// uncompressed body when the client receives a compressed one.
 	CarefulCompression = 8
 	// AskingAgain retries an auth check that an authorization server has not answered.
 	AskingAgain = 8
-	// JoinedLines gives a backend all lines of a header that is copied from an authorization server.
+	// JoinedLines passes all lines of a repeated header from an authorization server to the backend, instead of only
+	// the last.
 	JoinedLines = 8
 	// SparingLogins skips the error page for a response if authentication needs headers that the page would lose.
 	SparingLogins = 8
@@ -121,16 +123,16 @@ const (
 	// Overflowing lets an endpoints record count the pods that are not ready, so that other clusters can take their
 	// requests.
 	Overflowing = 9
-	// ClientAddresses lets a policy say that it counts client addresses, and lets its status say that a Service hides
-	// these addresses. A Gateway with invalid parameters uses their valid fields, and a change of the trusted ranges
-	// drains all connections.
+	// ClientAddresses lets a policy's record say that it counts requests by client address, and lets its status say
+	// that a Service hides these addresses. Also, a Gateway with invalid parameters uses their valid fields, and a
+	// change of the trusted ranges drains all connections.
 	ClientAddresses = 10
 	// Writers lets the leader assign other replicas to write the statuses and run the fleets of member clusters.
 	Writers = 10
-	// RequestBudgets bounds the work that a namespace's settings add to each request, and the number of copies of these
-	// settings for different hostnames.
+	// RequestBudgets bounds the work that a namespace's settings add to each request, and the number of times that
+	// these settings are duplicated for different hostnames.
 	RequestBudgets = 10
-	// RequiredClaims lets a rule deny a session that lacks a token claim.
+	// RequiredClaims lets an AccessPolicy rule deny an OIDC session whose token lacks a claim.
 	RequiredClaims = 10
 	// Challenges lets a policy with several authentication methods name them all in a 401 response, and try a session
 	// as well as a token.
@@ -141,10 +143,11 @@ const (
 	// UnloggedQueries keeps query strings that may hold credentials out of logs and spans, whichever filter or route
 	// answers.
 	UnloggedQueries = 10
-	// ReportedHeaders names the headers that authentication in Report mode would set if it were enforced.
+	// ReportedHeaders lets the record of an AccessPolicy in Report mode list the headers that its authentication would
+	// set if it were enforced.
 	ReportedHeaders = 10
-	// Watermarks lets a write say what it was compiled from, so that the shard's next owner need not list the objects
-	// again.
+	// Watermarks lets a write say which state of the Kubernetes objects it was compiled from, so that the shard's next
+	// owner need not list the objects again.
 	Watermarks = 10
 	// Causes lets a problem name its code, cause and field, and lets a rollback name its version and note.
 	Causes = 10
@@ -154,8 +157,8 @@ const (
 	Newest = 10
 )
 
-// Reported returns the level of a replica or proxy that reported n. A replica or proxy that reports no level supports
-// Oldest.
+// Reported converts the level that a replica or proxy has reported into the level that it supports. One that reports no
+// level (0) supports Oldest.
 func Reported(n int) int { return max(n, Oldest) }
 
 // Parse is like Reported, but for a number in a header or URL.

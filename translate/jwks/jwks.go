@@ -1,7 +1,8 @@
 // Package jwks reduces a JSON Web Key Set to the public signing keys that Envoy accepts.
 //
-// Envoy rejects a whole route configuration if it cannot parse one key set, and routes are stored unencrypted. So this
-// package parses and re-encodes each key. Errors never quote the input, which may be a private key.
+// It parses and re-encodes each key, for two reasons. Envoy rejects a whole route configuration if it cannot parse one
+// key set. And routes are stored unencrypted, so no private key may end up in them. Errors never quote the input, which
+// may be a private key.
 package jwks
 
 import (

@@ -47,13 +47,15 @@ const (
 	ClusterScoped Trait = 1 << iota
 	// Custom means that a CRD defines the kind.
 	Custom
-	// Local means that objects affect only records of their own namespace, so other shards do not need them.
+	// Local means that an object affects only the records of its own namespace, so the shards that compile other
+	// namespaces do not need it.
 	Local
 	// ByName means that an object is read only while another object refers to it.
 	ByName
 	// Status means that Fleetgate writes the status of objects.
 	Status
-	// Policy means that the compiler keeps the whole spec of an object, and finds it by spec.targetRefs, if it has any.
+	// Policy means that the compiler keeps an object's whole spec. If the spec has targetRefs, the compiler looks the
+	// object up by those targets.
 	Policy
 	// Later means that the kind was added after the first release, so a cluster's RBAC rules may not allow reading it.
 	Later
@@ -159,7 +161,7 @@ func (k *Kind) NewList() runtime.Object { return reflect.New(k.listType).Interfa
 // All returns all kinds. Each kind comes before the kinds that refer to it.
 func All() []*Kind { return slices.Clone(table) }
 
-var byName = func() map[string]*Kind {
+var kindsByName = func() map[string]*Kind {
 	out := make(map[string]*Kind, len(table))
 	for _, k := range table {
 		out[k.Name] = k
@@ -171,7 +173,7 @@ var unknownKind Kind
 
 // Named returns the kind with the given name. For an unknown name, it returns a Kind whose fields are empty.
 func Named(name string) *Kind {
-	if k := byName[name]; k != nil {
+	if k := kindsByName[name]; k != nil {
 		return k
 	}
 	return &unknownKind

@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/address"
 )
 
-// Check is the name of the agent's OIDC checker. The checker receives Settings, and a Client as its credentials.
+// Check is the name under which Envoy calls the agent's OIDC checker. Each call carries a Settings value, and names a
+// secret that holds a Client.
 const Check = "oidc"
 
 // ClaimsHeader carries a user's claims from the agent to the next filter, as a google.protobuf.Value in base64.
@@ -47,8 +48,8 @@ type Settings struct {
 	Session         Contents `json:"session"`
 	// Seconds is the lifetime of a session, counted from the login. Zero means DefaultLifetime.
 	Seconds int64 `json:"seconds,omitempty"`
-	// Challenge is the WWW-Authenticate value of a 401 response, if any. PasswordChallenge is sent before it, except to
-	// browsers.
+	// Challenge is the WWW-Authenticate value of a 401 response, if any. PasswordChallenge is the challenge for Basic
+	// authentication. It precedes Challenge, but is not sent to browsers, which would show a password dialog.
 	Challenge         string `json:"challenge,omitempty"`
 	PasswordChallenge string `json:"passwordChallenge,omitempty"`
 }
@@ -61,8 +62,8 @@ type Contents struct {
 	Scopes      []string   `json:"scopes"`
 	Claims      [][]string `json:"claims"`                // key path of each claim that the policy reads
 	AccessToken bool       `json:"accessToken,omitempty"` // the access token is forwarded
-	// Denying lists the Claims that can get a user denied or limited. The agent must be certain that such a claim is
-	// absent before it treats the claim as absent.
+	// Denying lists those of the Claims that Deny rules or rate limits match on. A user who lacks such a claim escapes
+	// the restriction, so the agent must never omit one merely because it could not look it up.
 	Denying [][]string `json:"denying,omitempty"`
 }
 
@@ -74,8 +75,8 @@ type Header struct {
 
 // CheckURL returns an error if u is not acceptable as an identity provider's URL. Plain HTTP would let an attacker on
 // the network replace keys, and let a policy's author send requests to Services in other namespaces. So HTTP is allowed
-// only for loopback addresses, and only if loopback is set. The caller must check the addresses of a hostname when it
-// resolves the name.
+// only for loopback addresses, and only if the loopback parameter is true. CheckURL does not resolve hostnames, so the
+// caller must also check the addresses that it resolves.
 func CheckURL(u *url.URL, loopback bool) error {
 	switch kind := address.ReservedHost(u.Hostname()); {
 	case u.User != nil:

@@ -8,8 +8,8 @@ const (
 	TrafficPolicy = "TrafficPolicy"
 )
 
-// HasTargets reports whether policies of this kind have Targets in their record, and are listed in the records of their
-// targets.
+// HasTargets reports whether a policy kind attaches to other objects by targetRefs. The record of such a policy has
+// Targets, and the record of each target lists the policy.
 func HasTargets(kind string) bool { return kind == AccessPolicy || kind == TrafficPolicy }
 
 // PoliciesIn returns the policies that a decoded record lists.

@@ -25,7 +25,8 @@ const (
 	RoleForward Role = backendref.RoleForward // Envoy calls the backend through its forward-auth listener
 )
 
-// Role returns the role that is encoded in a backend's name, before the consumer, or "" if the name has no role.
+// Role returns the role in which Envoy calls the backend with this key, or "" if there is none. The role is encoded in
+// the key's Name: see backendref.Parse.
 func (k Key) Role() Role {
 	name, _ := backendref.Parse(k.Name)
 	return Role(name.Role)
@@ -38,7 +39,8 @@ func (k Key) Takes(field string) bool {
 	case name.Consumer == backendref.ConsumerUDP:
 		return false
 	case backendref.Named(name.Kind).Settings[field] == backendref.No:
-		// A field from a later release is not in the table.
+		// Only an explicit No excludes a field. A field from a later release is not in the table, and so is not
+		// excluded here.
 		return false
 	case name.Mirror:
 		return field == FieldProxyProtocol // A mirror keeps its own limits, so that it cannot slow clients down.
@@ -47,8 +49,8 @@ func (k Key) Takes(field string) bool {
 	}
 }
 
-// BackendLabels splits a result of ClusterName into metric labels. variant is everything after the port, and is empty
-// for an Envoy cluster that is not a backend.
+// BackendLabels splits an Envoy cluster name, as ClusterName returns it, into metric labels. variant is everything
+// after the port, and is empty for an Envoy cluster that is not a backend.
 func BackendLabels(cluster string) (namespace, kind, name, port, variant string) {
 	_, namespace, text, _ := backendref.CutCluster(cluster)
 	kind, name, port, variant = backendref.Labels(text)

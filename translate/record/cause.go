@@ -2,8 +2,8 @@
 
 package record
 
-// Cause identifies the object that causes a problem. It is in the same cluster as the object that has the problem,
-// unless it is a global policy.
+// Cause identifies the object that causes a problem. That object is in the same member cluster as the object that has
+// the problem, unless the cause is a global policy.
 type Cause struct {
 	Kind      string `json:"kind,omitempty"` // "" with CodeParentNotFound means a Gateway or a ListenerSet
 	Namespace string `json:"namespace,omitempty"`
@@ -31,8 +31,8 @@ const (
 	CodeListenerSetNotAllowed = "ListenerSetNotAllowed"
 	// CodePolicyInvalid means that requests are denied because the cause, an AccessPolicy, is invalid.
 	CodePolicyInvalid = "PolicyInvalid"
-	// CodeSectionNotFound means that requests are denied because an AccessPolicy names a section that does not exist.
-	// The cause is that policy, except in the problem that is reported on the policy itself.
+	// CodeSectionNotFound means that requests are denied because an AccessPolicy's sectionName names a listener or rule
+	// that does not exist. The cause is that policy, except in the problem that is reported on the policy itself.
 	CodeSectionNotFound = "SectionNotFound"
 	// CodeListenerClosed means that the cause, a listener, cannot enforce its AccessPolicies and denies all requests.
 	CodeListenerClosed = "ListenerClosed"

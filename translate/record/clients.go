@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// The reasons for an additional problem of a Gateway with invalid parameters. The invalid parameters may have been
-// meant to change how client addresses are determined.
+// A Gateway with invalid parameters gets a second problem with one of these reasons. It says how client addresses are
+// now determined, because the invalid parameters may have been meant to change that.
 const (
 	// ReasonAddressesAssumed means that the Gateway determines client addresses according to its last valid parameters.
 	ReasonAddressesAssumed = "ClientAddressesAssumed"
@@ -37,9 +37,10 @@ func (e *Edge) FindsClientsAs(other *Edge) bool {
 		a.ProxyProtocol == b.ProxyProtocol
 }
 
-// HidesClients reports whether the Service that Fleetgate creates for a fleet lets a node replace client addresses
-// (SNAT) while nothing restores them. ofRequests is the answer for HTTP requests, and ofStreams for L4 routes, which
-// have no X-Forwarded-For. i may be nil.
+// HidesClients reports whether a fleet's proxies may see a node's address instead of the client's. That happens if the
+// Service that Fleetgate creates for the fleet allows SNAT, and neither the PROXY protocol nor X-Forwarded-For restores
+// the address. ofRequests is the answer for HTTP requests, and ofStreams for L4 routes, which have no X-Forwarded-For.
+// The receiver may be nil.
 func (i *Infrastructure) HidesClients() (ofRequests, ofStreams bool) {
 	if i == nil {
 		return true, true

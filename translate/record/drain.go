@@ -1,7 +1,8 @@
 package record
 
-// Drain says what percentage of a member cluster's traffic for imported Services is shifted to other clusters. Apart
-// from records, drains are the only input of assembly that changes. An operator sets them, so no shard compiles them.
+// Drain says what percentage of the traffic to imported Services is shifted away from a member cluster, to other
+// clusters. Package assemble has only two inputs that change: records and drains. A drain is not a record, because an
+// operator sets it and no shard compiles it.
 type Drain struct {
 	Cluster string
 	Percent int    // 0 means that the drain has ended

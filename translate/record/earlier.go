@@ -2,12 +2,13 @@ package record
 
 import "strings"
 
-// KindEarlier appears only in puts, and never in stored records. Such a put updates an earlier version of a route,
-// Gateway or ListenerSet that is being served instead of the newest version. The update is needed when an object that
-// the earlier version refers to has changed.
+// KindEarlier is a record kind that appears only in write operations (puts), and never in stored records. A route,
+// Gateway or ListenerSet may be served in an earlier version instead of its newest one. When an object that the earlier
+// version refers to changes, a put of this kind updates that version.
 const KindEarlier Kind = "earlier"
 
-// Earlier returns the key for a put that replaces the version of record k with the given hash.
+// Earlier returns the KindEarlier key under which a put replaces one earlier version of record k. hash identifies that
+// version.
 func (k Key) Earlier(hash string) Key {
 	if k.Kind == KindGateway || k.Kind == KindListenerSet {
 		k.Name = string(k.Kind) + "/" + k.Name // A route's name already begins with the kind of its object.

@@ -7,8 +7,8 @@ func (s Setting) Enabled() bool {
 	if s.On || s.Off {
 		return s.On
 	}
-	// Below format.SettingStates, a record has only the text in Value. These strings are part of that format, and
-	// cannot change.
+	// Records below the format level format.SettingStates have neither On nor Off, only the text in Value. The strings
+	// that follow are part of that format, and cannot change.
 	if s.Field == FieldSendTo {
 		return s.Value == "ClusterIP"
 	}

@@ -42,24 +42,26 @@ type GlobalRollout struct {
 
 	// The other fields are empty once the rollout has finished.
 
-	// Before holds the ID of the version that was in force when the rollout began, or "" if there was none. It is
-	// looked up by fleet, then by cluster, then under the key "". Earlier holds the versions with these IDs.
+	// Before holds the ID of the version that was in force when the rollout began, or "" if there was none. A fleet's
+	// ID is looked up under the fleet's name, then under its cluster's name, and then under the key "". Earlier holds
+	// the versions with these IDs.
 	Before  map[string]string `json:",omitempty" level:"9"`
 	Earlier []GlobalPolicy    `json:",omitempty" level:"9"`
-	// Reached lists the clusters that the rollout has reached. The last of them is the current stage. Waiting lists the
-	// remaining clusters.
+	// Reached lists the clusters that the rollout has started in, in order. Each cluster is one stage, so the last is
+	// the current stage. Waiting lists the remaining clusters.
 	Reached []string `json:",omitempty" level:"9"`
 	Waiting []string `json:",omitempty" level:"9"`
 	Since   int64    `json:",omitempty" level:"9"` // start of the current stage, in Unix seconds
 	// Crashes holds each proxy's crash count at the start of the current stage. It lists all connected proxies of that
 	// stage.
 	Crashes map[string]int `json:",omitempty" level:"9"`
-	// Failed maps each fleet that was rolled back to its earlier version to the reason.
+	// Failed holds, by fleet name, the reason why a fleet was rolled back to its earlier version.
 	Failed map[string]string `json:",omitempty" level:"9"`
 }
 
-// VersionOf returns the version that is in force for a fleet, or nil if there is none. It does not check whether that
-// version selects the fleet. No other code makes this decision. The fleet "" stands for any new fleet in the cluster.
+// VersionOf returns the version of the policy that is in force for a fleet, or nil if there is none. All code must use
+// this method to choose the version. It does not check whether that version's label selectors match the fleet. An empty
+// fleet name stands for any new fleet in the cluster.
 func (r *GlobalRollout) VersionOf(cluster, fleet string) *GlobalPolicy {
 	if r.Failed[fleet] == "" && !slices.Contains(r.Waiting, cluster) {
 		return &r.Newest

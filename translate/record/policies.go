@@ -26,7 +26,8 @@ type Setting struct {
 	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that the setting changes for backends: see
 	// envoy.Tune.
 	Cluster []byte `json:",omitempty"`
-	// On or Off is set for the fields for which Enabled is defined. Use Enabled to read them.
+	// On and Off say whether the setting turns its feature on, or only cancels a less specific policy. Older records
+	// have neither, so call Enabled instead of reading them. Its comment lists the fields that have them.
 	On  bool `json:",omitempty" level:"10"`
 	Off bool `json:",omitempty" level:"10"`
 }
@@ -35,8 +36,8 @@ type Setting struct {
 type Guard struct {
 	// Digest changes whenever the checks change, whether through the policy or through keys from a ConfigMap.
 	Digest string `json:",omitempty"`
-	// Steps is the number of filter slots that the policy occupies before a rule's ExternalAuth filters. Quota means
-	// that it occupies one more slot after them, for global rate limits.
+	// Steps is the number of filter slots that the policy occupies before a rule's ExternalAuth filters. Quota is true
+	// if the policy has global rate limits, which occupy one more slot after those filters.
 	Steps int  `json:",omitempty"`
 	Quota bool `json:",omitempty"`
 	// Stages holds the configurations of consecutive filter slots, each a google.protobuf.Any. A route stores them in
@@ -58,10 +59,12 @@ type Guard struct {
 	Limits     []AccessRule `json:",omitempty" level:"8"`
 	// CountsAddresses means that a rate limit counts each address separately.
 	CountsAddresses bool `json:",omitempty" level:"10"`
-	// Trial is set for a policy that is running in Report mode.
+	// Trial describes what a policy in Report mode would enforce. It is nil for other policies, and for one that does
+	// not run.
 	Trial *Trial `json:",omitempty" level:"8"`
 	// Reports means that the policy is in Report mode: it denies nothing, and overrides no other policy. Such a policy
-	// never has a Problem. Instead, Idle says why it does not run in some or all rules.
+	// never has a Problem, which would deny requests. If it cannot run for some or all route rules, Idle gives the
+	// reason.
 	Reports bool   `json:",omitempty" level:"8"`
 	Idle    string `json:",omitempty" level:"8"`
 }
@@ -108,8 +111,8 @@ type GuardHeaders struct {
 // HeaderRead is a header that a field of a policy reads.
 type HeaderRead struct{ Field, Header string }
 
-// RefusesStreams returns the reason why an AccessPolicy denies all traffic on an L4 route, or nil if only its address
-// lists decide. datagrams is true for UDP.
+// RefusesStreams returns the reason why an AccessPolicy denies all traffic on an L4 route. It returns nil if the policy
+// can be enforced there, in which case only its allowed and denied client addresses apply. datagrams is true for UDP.
 func (a *Attached) RefusesStreams(datagrams bool) *Problem {
 	why := ""
 	switch {
@@ -158,8 +161,9 @@ func GuardsOf(policies []Attached, listener string) (out []*Attached) {
 	return out
 }
 
-// ReportsOf is like GuardsOf, for policies in Report mode. It returns the policies that target the listener. It adds
-// the policies that target the whole object, unless an enforced policy targets the listener itself.
+// ReportsOf returns the AccessPolicies in Report mode that apply to a listener, given the policies of its Gateway or
+// ListenerSet. These are the ones that target the listener. Unless an enforced policy targets the listener itself, they
+// also include the ones that target the whole object.
 func ReportsOf(policies []Attached, listener string) (out []*Attached) {
 	enforced := GuardOf(policies, listener)
 	inherits := enforced == nil || enforced.Section == ""
@@ -176,7 +180,7 @@ func ReportsOf(policies []Attached, listener string) (out []*Attached) {
 // Enforces reports whether the policy is an AccessPolicy that is not in Report mode.
 func (a Attached) Enforces() bool { return a.Guard != nil && !a.Guard.Reports }
 
-// GuardOf returns the first result of GuardsOf, or nil if there is none.
+// GuardOf returns the first enforced AccessPolicy of a listener, or nil if there is none. See GuardsOf.
 func GuardOf(policies []Attached, listener string) *Attached {
 	if all := GuardsOf(policies, listener); all != nil {
 		return all[0]

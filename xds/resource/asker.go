@@ -2,11 +2,11 @@ package resource
 
 import "time"
 
-// The asker is the forward-auth listener in Envoy's bootstrap: an internal listener that calls the authorization
-// servers, and a cluster that leads to it. Envoy's ext_authz allows a request only for status 200, while these servers
-// may answer any status from 200 to 299. ext_authz also cannot escape a URL for a redirect. A Lua script can do both.
-// But a script in a route would be compiled for each worker at each RDS update, and would allow the request if it
-// failed.
+// These constants describe the forward-auth listener in Envoy's bootstrap, which their names call the asker. It is an
+// internal listener that calls the authorization servers, with a cluster that leads to it. Envoy's ext_authz allows a
+// request only for status 200, while these servers may answer any status from 200 to 299. ext_authz also cannot escape
+// a URL for a redirect. The listener's Lua script handles both. The script is not put in the routes, because there it
+// would be compiled for each worker at each RDS update, and would allow the request if it failed.
 //
 // Proxies keep their bootstrap while replicas are upgraded, so the names in this file must keep their meaning.
 const (
@@ -19,9 +19,10 @@ const (
 	AskerSignIn  = "x-envoy-fleetgate-sign-in" // redirect URL up to the escaped X-Original-URL; "-" if there is none
 )
 
-// The forward-auth listener also relays the auth checks of ExternalAuth filters, unchanged. When Envoy replaces or
-// removes a cluster, it resets the calls that filters have made to that cluster (~AsyncClientImpl), but lets a router's
-// requests finish. The listener's own cluster is never replaced, and its router calls the authorization server.
+// The forward-auth listener also relays the auth checks of ExternalAuth filters, unchanged, so that they survive an
+// update of the authorization server's cluster. When Envoy replaces or removes a cluster, it resets the calls that
+// filters have made to that cluster (~AsyncClientImpl), but lets a router's requests finish. So the filter calls the
+// listener's own cluster, which is never replaced, and the listener's router calls the authorization server.
 //
 // A relayed check has AskerRelay or AskerRelayProto in the AskerCluster header. No cluster has either name, so the
 // listener of an earlier release denies the check.

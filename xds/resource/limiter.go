@@ -6,9 +6,9 @@ import (
 )
 
 // The limiter is the part of Envoy's bootstrap that counts requests for rate limits: an internal listener, and a
-// cluster that leads to it. Its token buckets belong to no route or listener that xDS could replace. All buckets have
-// the same size. A route calls the limiter with headers that say which buckets to charge, and how much. The limiter
-// answers 200 or 429.
+// cluster that leads to it. Its token buckets belong to no route or listener that xDS could replace, so they survive
+// configuration changes. All buckets have the same size, and a lower limit charges more tokens per request. A route
+// calls the limiter with headers that say which buckets to charge, and how much. The limiter answers 200 or 429.
 //
 // Proxies keep their bootstrap while replicas are upgraded, so the names in this file must keep their meaning.
 const (
@@ -19,11 +19,12 @@ const (
 	LimiterTokens = 1_000_000_000
 	// LimiterCharges is the number of buckets of one class that a request can charge.
 	LimiterCharges = 8
-	// LimiterHashed is the header that lists the key headers whose values the limiter replaces with their SHA-256. Each
-	// of these values has the form ID:VALUE, and the response returns its hash in a header named ID.
+	// LimiterHashed is the name of a request header that lists some of the request's bucket key headers (see
+	// BucketClass.KeyHeader). The limiter replaces the value of each listed header with its SHA-256. Each such value
+	// has the form ID:VALUE, and the response returns the hash in a header named ID.
 	LimiterHashed = "hashed"
-	// LimiterRefused is the header that names the class in which the Lua fast path has found an empty bucket. The
-	// limiter then charges nothing, and denies the request as if one of its own buckets were empty.
+	// LimiterRefused is the name of a request header that holds the BucketClass in which the Lua fast path has found an
+	// empty bucket. The limiter then charges nothing, and denies the request as if one of its own buckets were empty.
 	LimiterRefused = "refused"
 )
 

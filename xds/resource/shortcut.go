@@ -4,9 +4,9 @@ package resource
 
 import _ "embed"
 
-// The shortcut is the Lua fast path: a script that the agent provides to its Envoy. The script handles the common case
-// of an ext_authz call to the agent or the limiter within the worker thread, and disables that call. If the script is
-// absent or fails, Envoy makes the call.
+// These constants describe the Lua fast path, which their names call the shortcut. It is a script that the agent
+// provides to its Envoy. The script handles the common case of an ext_authz call to the agent or the limiter within the
+// worker thread, and disables that call. If the script is absent or fails, Envoy makes the call.
 //
 // A pod keeps its script while replicas are upgraded, so the names in this file must keep their meaning.
 const (

@@ -80,7 +80,8 @@ func (w *walker) walkBucket(name, value []byte, open func(string, uint64) Visito
 	return nil
 }
 
-// walkPage walks a page and its descendants. first is the key under which the parent lists the page, or nil for a root.
+// walkPage walks a page and its descendants. The page must begin with the given key, under which its parent lists it.
+// The key is nil for a root page.
 func (w *walker) walkPage(id uint64, first []byte, b *bucketState) {
 	page, err := w.readPage(id)
 	if err != nil {

@@ -18,9 +18,10 @@ const (
 	longestPause  = 8 * time.Second
 )
 
-// Do calls try, and starts more calls until one returns. It returns the result of the first call that returns. The
-// context of that call stays alive until ctx is done, so the caller must cancel ctx. Do cancels the other calls. If a
-// canceled call still succeeds, its value is passed to discard, which may be nil.
+// Do calls the function try, and keeps starting concurrent duplicates of that call, with a pause before each, until one
+// of them returns. It returns that call's result. The context of that call stays alive until ctx is done, so the caller
+// must cancel ctx. Do cancels the other calls. If a canceled call still succeeds, its value is passed to discard, which
+// may be nil.
 func Do[T any](ctx context.Context, try func(context.Context) (T, error), discard func(T)) (T, error) {
 	type result struct {
 		value   T

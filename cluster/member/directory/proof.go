@@ -19,7 +19,7 @@ var _ member.Prover = (*Source)(nil)
 // changed files are read, and then waits until their objects are delivered. Later changes do not delay it.
 type proof struct {
 	result         chan error
-	pendingFiles   map[place]time.Time // files still to be read, each with its pending.since
+	pendingFiles   map[place]time.Time // files still to be read, each with the time since which it has waited
 	pendingObjects map[member.Ref]bool // objects still to be delivered; nil until all files are read
 }
 
@@ -50,7 +50,7 @@ func (d *Source) CatchUp(ctx context.Context, _ <-chan struct{}) error {
 func (d *Source) Connected() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.files.blind() == nil
+	return d.files.localReadError() == nil
 }
 
 // beginProofs scans the directories for the new calls of CatchUp.
@@ -77,7 +77,8 @@ func (r *runner) beginProofs() {
 	r.proofs = append(r.proofs, requests...)
 }
 
-// markDelivered records that the sink has received the given objects in their state at the start of the last flush.
+// markDelivered removes the given objects from those that CatchUp calls wait for. The sink has received them as they
+// were when the last flush began.
 func (r *runner) markDelivered(objects map[member.Ref]bool) {
 	for _, p := range r.proofs {
 		maps.DeleteFunc(p.pendingObjects, func(key member.Ref, _ bool) bool { return objects[key] })
@@ -88,7 +89,7 @@ func (r *runner) markDelivered(objects map[member.Ref]bool) {
 func (r *runner) finishProofs() (requested bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	again, err := r.obstacle(r.cfg.Now())
+	again, err := r.catchUpError(r.cfg.Now())
 	if again {
 		return true
 	}
@@ -108,17 +109,17 @@ func (r *runner) finishProofs() (requested bool) {
 	return len(r.requests) > 0 && r.files.complete()
 }
 
-// unreadableTimeout is how long CatchUp fails because of unreadable files. By then, the shards have moved to a replica
-// that can read the files, if there is one. If there is none, the unreadable files must not block changes to all other
-// files.
+// unreadableTimeout is how long CatchUp keeps failing because files are unreadable. That gives the group time to move
+// this replica's work to a replica that can read the files. If there is no such replica, the unreadable files must not
+// block changes to all other files, so CatchUp succeeds again.
 const unreadableTimeout = 10 * time.Second
 
-// obstacle returns the error with which pending CatchUp calls must fail, or nil. After unreadableTimeout, the calls
-// succeed once the sink knows that its view may be incomplete. again means that a flush must first tell the sink that
-// its view has become incomplete, or complete again. The caller holds mu.
-func (r *runner) obstacle(now time.Time) (again bool, err error) {
+// catchUpError returns the error with which pending CatchUp calls must fail, or nil. Once files have been unreadable
+// for unreadableTimeout, the calls succeed as soon as the sink knows that it may lack objects. If the result again is
+// true, a flush must first tell the sink that it may lack objects, or that it no longer does. The caller holds mu.
+func (r *runner) catchUpError(now time.Time) (again bool, err error) {
 	t := r.files
-	if err = t.blind(); err == nil && slices.ContainsFunc(t.roots, func(r *root) bool { return !r.returned.IsZero() }) {
+	if err = t.localReadError(); err == nil && slices.ContainsFunc(t.roots, func(r *root) bool { return !r.returned.IsZero() }) {
 		err = errDirectoryReappeared
 	}
 	switch {
@@ -140,9 +141,9 @@ func (r *runner) abandonProofs() {
 	}
 }
 
-// blind returns an error if this replica cannot read files that other replicas may be able to read. A file that is
+// localReadError returns an error if this replica cannot read files that other replicas may be able to read. A file that is
 // invalid, or that no replica may read, does not count, because it must not block changes to all other files.
-func (t *tree) blind() error {
+func (t *tree) localReadError() error {
 	for _, r := range t.roots {
 		if r.state == absent || isLocalError(r.fault) {
 			return r.fault

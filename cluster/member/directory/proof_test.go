@@ -73,7 +73,7 @@ func TestOnlyOwnFaultsMakeATreeBlind(t *testing.T) {
 		blind bool
 	}{{syscall.EMFILE, true}, {syscall.EACCES, false}, {syscall.EIO, true}, {syscall.ENOENT, false}} {
 		files.noteStarved(time.Now(), at, &fs.PathError{Op: "open", Path: at.path, Err: c.err})
-		if got := files.blind(); (got != nil) != c.blind {
+		if got := files.localReadError(); (got != nil) != c.blind {
 			t.Errorf("after %v, blind returns %v", c.err, got)
 		}
 	}

@@ -51,7 +51,7 @@ func (r *runner) checkAccess() (later []member.Event) {
 	}
 	for namespace := range r.hidden {
 		if !slices.Contains(places, place{access, namespace}) {
-			r.setHidden(namespace, false)
+			r.setAccessPoliciesHidden(namespace, false)
 		}
 	}
 	needed, pending := slices.ContainsFunc(r.events, isProtectable), map[string]bool{}
@@ -73,29 +73,30 @@ func (r *runner) checkAccess() (later []member.Event) {
 	return later
 }
 
-// isAccessSettled reports whether the AccessPolicies in a place are either up to date or reported as hidden. If events
-// are waiting for the policies (needed) and their watch is broken, it relists the policies at once, because their watch
-// may back off for longer than the watch of routes.
+// isAccessSettled reports whether the AccessPolicies in a namespace, or in the whole cluster, are either up to date or
+// reported as unreadable. needed means that events of routes or Gateways are waiting for the policies. If so, and the
+// policy watch is broken, isAccessSettled relists the policies at once, because that watch may back off for longer than
+// the watch of routes.
 func (r *runner) isAccessSettled(in place, needed bool) bool {
 	switch f := r.followed[in]; {
 	case f == nil:
 	case r.crowded[f], !f.synced && f.failures > 1: // One failure is normal on servers that cannot stream lists.
-		r.setHidden(in.namespace, true)
+		r.setAccessPoliciesHidden(in.namespace, true)
 	case f.synced && f.failures > 0 && needed && !f.awaited:
 		f.stop()
 		r.followIn(in, f.version)
 		r.followed[in].awaited = true
 	case f.synced:
 		f.awaited = false
-		r.setHidden(in.namespace, false)
+		r.setAccessPoliciesHidden(in.namespace, false)
 		return true
 	}
 	return r.hidden[in.namespace]
 }
 
-// setHidden records whether the AccessPolicies of a namespace are unreadable, and emits an event if that has changed.
+// setAccessPoliciesHidden records whether the AccessPolicies of a namespace are unreadable, and emits an event if that has changed.
 // An empty namespace means all namespaces.
-func (r *runner) setHidden(namespace string, hidden bool) {
+func (r *runner) setAccessPoliciesHidden(namespace string, hidden bool) {
 	if r.hidden[namespace] == hidden {
 		return
 	}
@@ -109,9 +110,9 @@ func (r *runner) setHidden(namespace string, hidden bool) {
 	}
 }
 
-// holdLostAccess handles the first list of AccessPolicies after their CRD was removed. It holds back the deletion of
-// the missing policies until an operator confirms it. Otherwise, reinstalling the CRD would leave their routes
-// unprotected until the policies are recreated.
+// holdLostAccess handles the first list of AccessPolicies after their CRD was removed. Policies that are missing from
+// the list are not reported as deleted until an operator confirms it. Otherwise, reinstalling the CRD would leave their
+// routes unprotected until the policies are recreated.
 func (r *runner) holdLostAccess(f *follower) {
 	if f.kind != access || !r.accessLost {
 		return

@@ -22,8 +22,9 @@ import (
 )
 
 // codecs decodes all responses of the typed clients: lists, watches and single objects. It replaces an object that
-// cannot be decoded with a stand-in (see newStandIn), so that one bad object does not fail a list or a watch. Protobuf
-// needs no such handling: only built-in kinds use it, and the API server has encoded them from the same Go types.
+// cannot be decoded with a placeholder (see newPlaceholder), so that one bad object does not fail a list or a watch.
+// Protobuf needs no such handling: only built-in kinds use it, and the API server has encoded them from the same Go
+// types.
 type codecs struct {
 	runtime.NegotiatedSerializer
 	losses *losses // nil disables the check for lost fields
@@ -112,7 +113,8 @@ func (s objectDecoder) decodeList(k *kind, text []byte) (runtime.Object, error) 
 	return list, meta.SetList(list, items)
 }
 
-// decodeObject is like kind.decode, but also returns a stand-in for an object that has lost a field to an older CRD.
+// decodeObject is like kind.decode, but also returns a placeholder for an object that lacks a field because an older
+// CRD dropped it.
 func (s objectDecoder) decodeObject(k *kind, text []byte, got time.Time) (member.Object, error) {
 	o, err := k.decode(text)
 	if err != nil || s.losses == nil || (member.Event{Object: o}).Unreadable() != "" {
@@ -120,12 +122,12 @@ func (s objectDecoder) decodeObject(k *kind, text []byte, got time.Time) (member
 	}
 	why, err := s.losses.lostField(context.Background(), k, o, text, got) // A decoder gets no context.
 	if why != "" {
-		return k.newStandIn(text, why)
+		return k.newPlaceholder(text, why)
 	}
 	return o, err
 }
 
-// decode decodes an object, or returns a stand-in if the object is invalid. It fails only for invalid metadata or an
+// decode decodes an object, or returns a placeholder if the object is invalid. It fails only for invalid metadata or an
 // invalid object of a built-in kind, neither of which a user can cause.
 func (k *kind) decode(text []byte) (member.Object, error) {
 	o := k.object()
@@ -134,16 +136,16 @@ func (k *kind) decode(text []byte) (member.Object, error) {
 	case cause != nil && !k.custom:
 		return nil, fmt.Errorf("the API server's answer has an invalid %s: %w", k.name, cause)
 	case cause != nil:
-		return k.newStandIn(text, kubeclient.Shorten(cause.Error(), noteSize/4)+". Correct that field")
+		return k.newPlaceholder(text, kubeclient.Shorten(cause.Error(), noteSize/4)+". Correct that field")
 	}
 	delete(o.GetAnnotations(), event.AnnotationUnreadable)
 	return o, nil
 }
 
-// newStandIn returns a placeholder for an object that cannot be used. The placeholder keeps the object's metadata and,
-// if they can be decoded, its targetRefs and status. Its only annotation holds why, which states the problem and the
-// remedy.
-func (k *kind) newStandIn(text []byte, why string) (member.Object, error) {
+// newPlaceholder returns a placeholder for an object that cannot be used. The placeholder keeps the object's metadata
+// and, if they can be decoded, its targetRefs and status. Its only annotation holds the given message, which states the
+// problem and the remedy.
+func (k *kind) newPlaceholder(text []byte, why string) (member.Object, error) {
 	var parts struct {
 		Metadata, Status json.RawMessage
 		Spec             struct{ TargetRefs json.RawMessage }

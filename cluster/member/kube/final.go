@@ -15,8 +15,8 @@ import (
 // StatusChange returns the new status of an object, or nil to keep the present status. Both statuses are JSON.
 type StatusChange func(kind string, generation int64, present []byte) ([]byte, error)
 
-// maxConcurrentChanges limits the requests that ChangeStatuses sends at the same time.
-const maxConcurrentChanges = 16
+// maxConcurrentStatusChanges limits the requests that ChangeStatuses sends at the same time.
+const maxConcurrentStatusChanges = 16
 
 // ChangeStatuses applies change to the status of each object, starting the requests in the given order. It reads the
 // objects from the API server, so it works without Run. Its error says how many statuses it could not change.
@@ -30,7 +30,7 @@ func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, chang
 		mu      sync.Mutex
 		failed  int
 	)
-	running.SetLimit(maxConcurrentChanges)
+	running.SetLimit(maxConcurrentStatusChanges)
 	for _, o := range objects {
 		running.Go(func() (err error) {
 			k := kindOf(o.Kind)

@@ -32,11 +32,11 @@ const (
 	indexRetryInterval   = 5 * time.Minute
 )
 
-// index is a shared metadata watch for one kind, in one namespace or in all. It tells its members, the followers of
-// requested objects, when to read their object. Only the runner's loop uses it.
+// index is a shared metadata watch for one kind, in one namespace or in all. Each requested object has a follower,
+// which is a member of the index, and the index tells it when to read its object. Only the runner's loop uses an index.
 type index struct {
 	in      place
-	watch   *follower // watches the metadata; nil while the index is refused, until retryAt
+	watch   *follower // watches the metadata; nil until retryAt if the watch was forbidden or too large
 	members map[key]*follower
 	queue   []*follower // members that must be read
 
@@ -45,7 +45,7 @@ type index struct {
 	minRevision    string    // resourceVersion of the newest consistent read
 	minRevisionAt  time.Time // when the newest consistent read began
 	forbiddenSince time.Time // when the watch began to fail with 403; zero if it is allowed
-	refused        bool      // the watch is forbidden or exceeds the budget, so the index has no members
+	suspended      bool      // the watch is forbidden or holds too much data, so the index has no members
 	retryAt        time.Time
 }
 
@@ -53,8 +53,8 @@ type index struct {
 // it.
 type reading struct {
 	sharedIndex      *index    // nil if the object has its own watch
-	due              bool      // the object must be read, or read again
-	inFlight         bool      // a request is in flight
+	readDue          bool      // the object must be read, or read again
+	readInFlight     bool      // a request is in flight
 	consistentReadAt time.Time // when the request began, if it is a consistent read
 }
 
@@ -73,7 +73,7 @@ func (r *runner) indexOf(k *kind, namespace string) *index {
 			r.indexes[in] = &index{in: in, members: map[key]*follower{}}
 			r.startIndex(r.indexes[in])
 		}
-		if x := r.indexes[in]; x != nil && !x.refused {
+		if x := r.indexes[in]; x != nil && !x.suspended {
 			return x
 		}
 	}
@@ -115,10 +115,10 @@ func (x *index) add(f *follower) {
 // markDue queues a read for f. If a read is already in flight, its answer may be outdated, so finishRead queues
 // another.
 func (x *index) markDue(f *follower) {
-	if !f.due && !f.inFlight {
+	if !f.readDue && !f.readInFlight {
 		x.queue = append(x.queue, f)
 	}
-	f.due = true
+	f.readDue = true
 }
 
 // handleIndex processes a delta from an index's watch.
@@ -138,7 +138,7 @@ func (r *runner) handleIndex(x *index, d delta) {
 	x.revision = d.revision
 }
 
-// applyIndexList processes a complete metadata list. If the index was refused before, it now takes over the objects
+// applyIndexList processes a complete metadata list. If the index was suspended until now, it takes over the objects
 // that have individual watches.
 func (r *runner) applyIndexList(x *index, objects []member.Object) {
 	versions := make(map[key]string, len(x.members))
@@ -150,18 +150,18 @@ func (r *runner) applyIndexList(x *index, objects []member.Object) {
 	for id := range x.members {
 		r.markDueIfChanged(x, id, versions[id])
 	}
-	if x.refused {
+	if x.suspended {
 		for ref, f := range r.single {
 			if f.sharedIndex == nil && f.kind == x.in.kind && x.in.covers(key{ref.Namespace, ref.Name}) {
 				r.stopSingle(f)
 			}
 		}
 	}
-	x.ready, x.refused = true, false
+	x.ready, x.suspended = true, false
 }
 
-// markDueIfChanged queues a read of a member if version differs from the delivered version, or if a read is in flight.
-// An empty version means that the object does not exist.
+// markDueIfChanged queues a read of a requested object if the given resourceVersion differs from the one that the sink
+// has, or if a read is in flight. An empty version means that the object does not exist.
 func (r *runner) markDueIfChanged(x *index, id key, version string) {
 	f := x.members[id]
 	if f == nil {
@@ -173,7 +173,7 @@ func (r *runner) markDueIfChanged(x *index, id key, version string) {
 		delivered = o.ResourceVersion
 	}
 	r.mu.Unlock()
-	if f.inFlight || delivered != version {
+	if f.readInFlight || delivered != version {
 		x.markDue(f)
 	}
 }
@@ -200,7 +200,7 @@ func (r *runner) handleIndexResult(x *index, err error, now time.Time) {
 
 // suspendIndex stops an index for indexRetryInterval. followWanted then starts other followers for its members.
 func (r *runner) suspendIndex(x *index, why error, now time.Time) {
-	if !x.refused {
+	if !x.suspended {
 		r.log.Info("cannot watch the metadata of a kind, so its requested objects are watched separately",
 			"what", x.watch.what(), "err", kubeclient.SanitizeError(why))
 	}
@@ -208,11 +208,11 @@ func (r *runner) suspendIndex(x *index, why error, now time.Time) {
 	for _, f := range x.members {
 		r.stopSingle(f)
 	}
-	*x = index{in: x.in, members: x.members, refused: true, retryAt: now.Add(indexRetryInterval)}
+	*x = index{in: x.in, members: x.members, suspended: true, retryAt: now.Add(indexRetryInterval)}
 }
 
-// runIndexes starts the reads that are due, stops the indexes that have no requested objects, and retries refused
-// indexes.
+// runIndexes starts the reads that are due, stops the indexes that have no requested objects, and restarts suspended
+// indexes whose retry is due.
 func (r *runner) runIndexes(now time.Time) {
 	for in, x := range r.indexes {
 		switch {
@@ -235,7 +235,7 @@ func (r *runner) startReads(x *index) {
 			continue
 		}
 		changed, revision := f.synced, x.minRevisionFor(f)
-		f.due, f.inFlight, f.consistentReadAt = false, true, time.Time{}
+		f.readDue, f.readInFlight, f.consistentReadAt = false, true, time.Time{}
 		if revision == "" {
 			f.consistentReadAt = time.Now()
 		}
@@ -255,9 +255,9 @@ func (r *runner) startReads(x *index) {
 	}
 }
 
-// minRevisionFor returns the lowest resourceVersion that the next read of a member may return, or "" if it must be a
-// consistent read. The index's watch may lag, and the shard's previous owner may have read a later version. So the
-// answer must be at least as recent as the moment when the object was requested.
+// minRevisionFor returns the lowest resourceVersion that the next read of a requested object may return, or "" if it
+// must be a consistent read. The index's watch may lag, and the replica that handled the object before may have read a
+// later version. So the answer must be at least as recent as the moment when the object was requested.
 func (x *index) minRevisionFor(f *follower) (revision string) {
 	if x.minRevision == "" || x.minRevisionAt.Before(f.started) {
 		return ""
@@ -282,8 +282,8 @@ func (x *index) raiseMinRevision(revision string, began time.Time) {
 // finishRead handles a completed read. It queues another read if this read failed or may be outdated.
 func (r *runner) finishRead(f *follower, err error) {
 	r.reads--
-	again := f.due || err != nil
-	f.due, f.inFlight = false, false
+	again := f.readDue || err != nil
+	f.readDue, f.readInFlight = false, false
 	if err == nil {
 		f.sharedIndex.raiseMinRevision(f.revision, f.consistentReadAt)
 	}
@@ -293,9 +293,9 @@ func (r *runner) finishRead(f *follower, err error) {
 }
 
 // readOnce reads the follower's object with a list request, because RBAC does not grant get. The answer is not older
-// than revision, and the index reports every later change. Unlike a consistent read, a read at a revision needs no
-// request to etcd. changed means that the object was read before, so the change is attributed to its last field
-// manager.
+// than the given revision, and the index reports every later change. Unlike a consistent read, a read at a revision
+// needs no request to etcd. The flag changed means that the object was read before and has changed since. Its last
+// field manager is then reported as the author of the change.
 func (f *follower) readOnce(ctx context.Context, a *api, revision string, changed bool) error {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
@@ -313,7 +313,8 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 	if changed {
 		list, err = hedge.Do(ctx, read, func(runtime.Object) { _ = f.arriving.Release() })
 	} else {
-		// First reads are not hedged: a new shard owner makes thousands, and a slow server must not get duplicates.
+		// First reads get no duplicate requests: a replica that takes over work makes thousands of them, and the server
+		// may already be slow.
 		list, err = read(ctx)
 	}
 	d := delta{whole: true, size: f.arriving.Size()}

@@ -162,7 +162,7 @@ func idleRunner(t *testing.T, n int) (*runner, *index) {
 	r.followWanted()
 	x := r.indexes[place{kind: kindOf("Secret")}]
 	for _, f := range x.queue {
-		f.due = false
+		f.readDue = false
 		r.applySingle(*f.only, []member.Object{secretAt(f.only.Name, "1")}, "")
 	}
 	x.queue, x.ready, x.revision = nil, true, "1"
@@ -182,11 +182,11 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 		list = append(list, secretAt(ref.Name, "1"))
 	}
 	r.handleIndex(x, delta{whole: true, objects: list, revision: "2"})
-	if len(x.queue) != 2 || !x.members[key{"default", "s0"}].due || !x.members[key{"default", "s1"}].due {
+	if len(x.queue) != 2 || !x.members[key{"default", "s0"}].readDue || !x.members[key{"default", "s1"}].readDue {
 		t.Errorf("%d reads are queued, want those of s0 and s1", len(x.queue))
 	}
 	f := x.members[key{"default", "s2"}]
-	x.queue, f.inFlight = nil, true
+	x.queue, f.readInFlight = nil, true
 	r.handleIndex(x, delta{changed: secretAt("s2", "3"), revision: "3"})
 	if len(x.queue) != 0 {
 		t.Error("two reads of one Secret can overtake each other")

@@ -21,21 +21,21 @@ import (
 
 // If someone reinstalls the CRD of an earlier release, the API server hides the fields that this CRD lacks, and the
 // next write of an object drops them permanently. The remaining object is valid, but may allow more requests than its
-// author intended. Its managedFields still name the lost fields. So the object is replaced with a stand-in, and its
-// status is not written. An object that was copied from another object may have the same managedFields, so the CRD
-// decides whether a field was really lost.
+// author intended. Its managedFields still name the lost fields. Such an object is replaced with a placeholder that
+// marks it as unreadable, and its status is not written. An object that was copied from another object may also have
+// managedFields for fields that it never had, so the CRD is read to check whether a field was really lost.
 
-// laterAccessFields lists the AccessPolicy fields that the CRD of some earlier release lacks. Other fields are not
-// checked, because a mutating webhook that removes a field leaves the same trace in managedFields. Fields inside a list
-// leave no trace. Losing some of these fields makes a policy stricter. They are checked too, because otherwise nothing
-// would explain the denied requests or the stale status.
-var laterAccessFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
+// newerAccessPolicyFields lists the AccessPolicy fields that the CRD of some earlier release lacks. Only these are
+// checked for loss, because a field that a mutating webhook removes also stays listed in managedFields. The loss of a
+// field inside a list does not show there. Some listed fields make a policy stricter when they are lost. They are
+// checked too, because otherwise nothing would explain the denied requests or the stale status.
+var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
 	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims"}
 
-// laterFieldsOf maps each of Fleetgate's kinds to the fields that an earlier CRD lacks; see laterAccessFields.
+// laterFieldsOf maps each of Fleetgate's kinds to the fields that an earlier CRD lacks; see newerAccessPolicyFields.
 var laterFieldsOf = map[string][]string{
-	policyv1.KindAccess:  laterAccessFields,
+	policyv1.KindAccess:  newerAccessPolicyFields,
 	policyv1.KindTraffic: {"spec.sendTo", "spec.unverifiedTLS"},
 	fleetv1.Kind: {"spec.allowed", "spec.clientIPDetection", "spec.clientIPDetection.trust", "spec.clientTimeouts",
 		"spec.connectionLimit", "spec.forwardClientCertificate", "spec.headers", "spec.headers.keepRequestID",
@@ -45,8 +45,8 @@ var laterFieldsOf = map[string][]string{
 		"spec.service.perProtocol", "spec.tcpKeepalive", "spec.tls", "spec.unverifiedBackendTLS"},
 }
 
-// definitionTimeout limits the request for a CRD, which blocks the decoding of an object.
-const definitionTimeout = 10 * time.Second
+// crdReadTimeout limits the request for a CRD, which blocks the decoding of an object.
+const crdReadTimeout = 10 * time.Second
 
 // losses detects objects that have lost a field to an older CRD. It reads the CRD only if an object lacks a field that
 // its managedFields name.
@@ -55,7 +55,7 @@ type losses struct {
 
 	mu   sync.Mutex
 	last map[*kind]definition
-	read map[*kind]time.Time // when the request for the CRD in last began
+	read map[*kind]time.Time // when the request for each cached CRD began
 }
 
 // definition holds the parts of a CRD that show whether a field was lost. Its zero value has no fields in its schema.
@@ -86,10 +86,10 @@ func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text [
 	return "", nil
 }
 
-// readCRD returns the CRD of a kind. It reuses a result that was requested after since, so all objects of a list share
-// one request. A CRD that is forbidden or missing is treated as the CRD of an earlier release.
+// readCRD returns the CRD of a kind. It reuses a result that was requested after the given time, so all objects of a
+// list share one request. A CRD that is forbidden or missing is treated as the CRD of an earlier release.
 func (l *losses) readCRD(ctx context.Context, k *kind, since time.Time) (definition, error) {
-	ctx, cancel := context.WithTimeout(ctx, definitionTimeout)
+	ctx, cancel := context.WithTimeout(ctx, crdReadTimeout)
 	defer cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,7 +101,7 @@ func (l *losses) readCRD(ctx context.Context, k *kind, since time.Time) (definit
 	if err == nil && head.GetResourceVersion() != l.last[k].revision {
 		var crd object
 		if crd, err = l.api.get(ctx, crds, crds.versions[0], "", k.definition()); err == nil {
-			l.last[k] = parseDefinition(crd, k.versions[0])
+			l.last[k] = summarizeCRD(crd, k.versions[0])
 		}
 	}
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
@@ -113,7 +113,7 @@ func (l *losses) readCRD(ctx context.Context, k *kind, since time.Time) (definit
 	return l.last[k], err
 }
 
-func parseDefinition(crd object, version string) definition {
+func summarizeCRD(crd object, version string) definition {
 	out := definition{revision: crd.Metadata.ResourceVersion}
 	var parts struct {
 		Spec struct {

@@ -179,7 +179,7 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 	d.Install(t, "rbac.yaml")
 	d.define(nil)
 	var subjects []subject
-	for i, field := range laterAccessFields {
+	for i, field := range newerAccessPolicyFields {
 		for j := range 6 {
 			o := subject{fmt.Sprintf("o-%d-%d", i, j), field, valueOf(schema, field), j%2 == 0, j/2 == 1, j/2 == 2}
 			d.apply(o.name, `"spec":{}`)
@@ -223,7 +223,7 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 	expect(before, "at first", none)
 	writeStatuses(running, none)
 
-	redefine(laterAccessFields)
+	redefine(newerAccessPolicyFields)
 	started, after := follow(t, d.Config(apiserver.FleetgateToken))
 	expect(after, "while hidden", hidden)
 	writeStatuses(running, hidden)
@@ -312,7 +312,7 @@ func TestOnlyALostFieldMakesAStandIn(t *testing.T) {
 }
 
 func TestAnOwnStatusDoesNotSwallowARepair(t *testing.T) {
-	standIn, err := access.newStandIn([]byte(itemOf(access, "p", "")), "it has lost a field")
+	standIn, err := access.newPlaceholder([]byte(itemOf(access, "p", "")), "it has lost a field")
 	if err != nil {
 		t.Fatal(err)
 	}

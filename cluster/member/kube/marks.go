@@ -12,14 +12,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// tally summarizes the stored objects of one place, that is, of one kind in one namespace or in the whole cluster.
+// tally summarizes the stored objects of one kind in one namespace or in the whole cluster.
 type tally struct {
 	sum    uint64 // sum of hashOf over all objects
 	newest uint64 // highest revision of an object that has arrived since the last list
 }
 
-// hashOf returns the hash that one version of an object adds to tally.sum. The sum is persisted, so changing this
-// function makes the next owner of each shard relist its cluster once.
+// hashOf hashes an object's namespace, name and resourceVersion. The sum of these hashes is persisted, so after a
+// change to this function the sums differ, and each replica that takes over a shard relists its cluster once.
 func hashOf(id key, version string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(id.namespace + "/" + id.name + "/" + version))
@@ -41,7 +41,7 @@ func revisionOf(version string) uint64 {
 	return n
 }
 
-// tallyOf returns the tally of the place that covers an object.
+// tallyOf returns the summary in which an object is counted: that of its namespace, or that of the whole cluster.
 func (k *kept) tallyOf(id key) *tally {
 	if !k.narrow {
 		return k.tallyIn("")
@@ -56,7 +56,7 @@ func (k *kept) tallyIn(namespace string) *tally {
 	return k.tallies[namespace]
 }
 
-// setNarrow sets whether objects are tallied per namespace or for the whole cluster, and recomputes the tallies.
+// setNarrow sets whether objects are summarized per namespace or for the whole cluster, and recomputes the summaries.
 func (k *kept) setNarrow(narrow bool) {
 	if narrow == k.narrow {
 		return
@@ -69,9 +69,9 @@ func (k *kept) setNarrow(narrow bool) {
 
 func (in place) name() record.Place { return record.PlaceOf(in.kind.name, in.namespace) }
 
-// mark updates r.marks, which record how far the sink's view will have progressed after this delivery. It reports
-// whether the marks changed. later holds the events that are not delivered yet. A place keeps its mark while its
-// follower is being replaced.
+// mark updates r.marks, which hold, for each watched kind and namespace, the revision and the checksum of the objects
+// that the sink will have after this delivery. It reports whether the marks changed. The argument holds the events that
+// are not delivered yet. A kind and namespace keep their mark while their follower is being replaced.
 func (r *runner) mark(later []member.Event) (changed bool) {
 	next := make(record.Marks, len(r.marks))
 	if r.wrongCluster || !r.announced {

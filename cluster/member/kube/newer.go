@@ -26,8 +26,8 @@ func (r *runner) skipNewer(f *follower, err error) {
 }
 
 // skipFailing lets the Source sync without a custom kind that the API server keeps failing to list, for example because
-// its conversion webhook is down. Other replicas may know the kind's objects, so its place gets the zero record.Mark,
-// and the work that depends on those objects waits. AccessPolicies are reported as hidden instead.
+// its conversion webhook is down. Other replicas may know the kind's objects, so the kind gets the zero record.Mark,
+// which makes the work that depends on those objects wait. AccessPolicies are not skipped, but reported as unreadable.
 func (r *runner) skipFailing(f *follower, err error) {
 	var answer apierrors.APIStatus
 	if r.announced || !f.kind.custom || f.kind == access || f.synced || f.skipped || !errors.As(err, &answer) ||

@@ -6,8 +6,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// advance updates a follower's revision from d, and reports whether d should be processed. It rejects a delta that
-// would move the view back in time. The view can be ahead of a watch if an object was read by name.
+// advance updates a follower's revision from a delta, and reports whether the delta should be processed. It rejects a
+// delta that is older than the stored objects. The stored objects can be ahead of a watch if one was read by name.
 func (r *runner) advance(d delta) bool {
 	f := d.from
 	switch {

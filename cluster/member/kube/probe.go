@@ -23,15 +23,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A watch looks idle if its packets are dropped or its API server has lost contact with etcd. Comparing marks with
-// other replicas reveals missed changes, but there may be no other replica, and Secrets have no marks. So a Source
-// periodically probes the API server: it starts a watch of one object, which takes the same network path and must
-// deliver the object at once.
+// A watch looks idle if its packets are dropped or its API server has lost contact with etcd. Comparing watch positions
+// (record.Mark) with other replicas reveals missed changes, but there may be no other replica, and no positions are
+// kept for Secrets. So a Source periodically probes the API server: it starts a watch of one object, which takes the
+// same network path and must deliver the object at once.
 const (
-	probeInterval = 10 * time.Second
-	minProbePause = 250 * time.Millisecond // pause after each probe
-	lagThreshold  = 5 * time.Second        // a probe that takes longer is reported as errLagging
-	auditInterval = 2 * time.Minute
+	probeInterval     = 10 * time.Second
+	minProbePause     = 250 * time.Millisecond // pause after each probe
+	lagThreshold      = 5 * time.Second        // a probe that takes longer is reported as errLagging
+	kindProbeInterval = 2 * time.Minute
 )
 
 var errLagging = errors.New("the API server does not deliver changes in time")
@@ -127,17 +127,17 @@ func pause(ctx context.Context, d time.Duration) bool {
 // audit periodically probes each kind that has objects, until ctx is done. An API server has one watch cache per kind,
 // and a single cache can stall, which affects all replicas alike. audit relists a kind whose cache has stalled.
 func (r *runner) audit(ctx context.Context) {
-	auditKinds(ctx, func(k *kind) bool { return r.isLagging(ctx, k) }, func(k *kind) {
-		limited, cancel := context.WithTimeout(ctx, auditInterval)
+	scheduleKindProbes(ctx, func(k *kind) bool { return r.isLagging(ctx, k) }, func(k *kind) {
+		limited, cancel := context.WithTimeout(ctx, kindProbeInterval)
 		defer cancel()
 		_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // The kind's followers report their own failures.
 	})
 }
 
-// auditKinds runs the schedule of audit. It relists a lagging kind once per auditInterval, but probes it more often, so
-// that its finding clears soon after the fault ends.
-func auditKinds(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
-	for pause(ctx, untilTick(auditInterval)) {
+// scheduleKindProbes probes every kind once per kindProbeInterval, and relists those that lag. In between, it probes
+// the lagging kinds more often, so that the reported problem clears soon after the fault ends.
+func scheduleKindProbes(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
+	for pause(ctx, untilTick(kindProbeInterval)) {
 		var lagging []*kind
 		for _, k := range kinds {
 			if lags(k) {
@@ -145,7 +145,7 @@ func auditKinds(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
 				lagging = append(lagging, k)
 			}
 		}
-		for len(lagging) > 0 && untilTick(auditInterval) > probeInterval && pause(ctx, probeInterval) {
+		for len(lagging) > 0 && untilTick(kindProbeInterval) > probeInterval && pause(ctx, probeInterval) {
 			lagging = slices.DeleteFunc(lagging, func(k *kind) bool { return !lags(k) })
 		}
 	}

@@ -12,16 +12,16 @@ import (
 
 func TestAKindThatLagsIsListedOnceAndProbedUntilItWorks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*auditInterval+probeInterval/2)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*kindProbeInterval+probeInterval/2)
 		defer cancel()
 		var probed, listed []time.Duration
 		began := time.Now()
-		auditKinds(ctx, func(k *kind) bool {
+		scheduleKindProbes(ctx, func(k *kind) bool {
 			if k != kinds[0] {
 				return false
 			}
 			probed = append(probed, time.Since(began))
-			return time.Since(began) < auditInterval+probeInterval*3/2
+			return time.Since(began) < kindProbeInterval+probeInterval*3/2
 		}, func(*kind) { listed = append(listed, time.Since(began)) })
 		if got, want := fmt.Sprint(probed, listed), "[2m0s 2m10s 2m20s 4m0s] [2m0s]"; got != want {
 			t.Errorf("it is probed and listed at %s, want %s", got, want)

@@ -12,8 +12,8 @@ import (
 // event or a new resourceVersion. A Source therefore relists a kind after its CRD has changed. It picks up fields that
 // appear, and keeps fields that disappear; see kept.take.
 
-// schemaDelay is how long a Source waits for all API servers of a cluster to load a changed CRD.
-const schemaDelay = 5 * time.Second
+// crdPropagationDelay is how long a Source waits for all API servers of a cluster to load a changed CRD.
+const crdPropagationDelay = 5 * time.Second
 
 // redefinitions tracks changes to CRDs, and schedules relists of their kinds.
 type redefinitions struct {
@@ -30,7 +30,7 @@ func (d *redefinitions) note(crd member.Object, now time.Time) {
 	d.generations[crd.GetName()] = crd.GetGeneration()
 	for _, k := range kinds {
 		if known && before != crd.GetGeneration() && k.custom && k.definition() == crd.GetName() {
-			d.due[k] = now.Add(schemaDelay)
+			d.due[k] = now.Add(crdPropagationDelay)
 		}
 	}
 }

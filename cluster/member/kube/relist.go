@@ -14,7 +14,8 @@ import (
 
 // relisting is the state of one Relist call.
 type relisting struct {
-	place            record.Place // empty means all places; the namespace event.Any means all watches of a kind
+	// the kind and namespace; empty means everything, and namespace event.Any a whole kind
+	place            record.Place
 	began            time.Time
 	done             chan struct{} // receives a value once the lists are delivered to the sink
 	discoveryStarted bool          // discovery was started for this call; only the runner's loop uses it
@@ -69,7 +70,7 @@ func (r *runner) hasRelisted(q *relisting) bool {
 	if f := r.followed[place{k, namespace}]; f != nil {
 		concerned = []*follower{f}
 	} else if q.place == "" || namespace == event.Any {
-		concerned = slices.DeleteFunc(r.watchers(), func(f *follower) bool { return k != nil && f.kind.name != name })
+		concerned = slices.DeleteFunc(r.followersWithWatch(), func(f *follower) bool { return k != nil && f.kind.name != name })
 	}
 	for _, f := range concerned {
 		switch {
@@ -91,8 +92,8 @@ func (r *runner) hasRelisted(q *relisting) bool {
 	return r.discovered.After(q.began)
 }
 
-// watchers returns the followers that have a watch.
-func (r *runner) watchers() (out []*follower) {
+// followersWithWatch returns the followers that have a watch.
+func (r *runner) followersWithWatch() (out []*follower) {
 	for _, f := range r.followed {
 		out = append(out, f)
 	}
@@ -102,7 +103,7 @@ func (r *runner) watchers() (out []*follower) {
 		}
 	}
 	for _, x := range r.indexes {
-		if x.watch != nil && !x.refused {
+		if x.watch != nil && !x.suspended {
 			out = append(out, x.watch)
 		}
 	}
@@ -124,7 +125,7 @@ func (r *runner) isDelivered(f *follower) bool {
 		return f.synced && !r.hasUndeliveredChanges(f.kind, r.events)
 	}
 	for _, m := range f.feeds.members {
-		if (m.due || m.inFlight) && !m.denied {
+		if (m.readDue || m.readInFlight) && !m.denied {
 			return false
 		}
 	}

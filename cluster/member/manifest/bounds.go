@@ -15,7 +15,7 @@ import (
 // runs only on objects that the bounds do not accept.
 type bounds struct {
 	structuralschema.ValueValidation
-	kind       string
+	schemaType string
 	pattern    *regexp.Regexp
 	items      *bounds // bounds of a list's items or a map's values
 	properties map[string]*bounds
@@ -26,7 +26,7 @@ func newBounds(s *structuralschema.Structural) *bounds {
 	if s == nil || s.XIntOrString || s.XEmbeddedResource {
 		return nil
 	}
-	b := &bounds{kind: s.Type, items: newBounds(s.Items), properties: map[string]*bounds{}}
+	b := &bounds{schemaType: s.Type, items: newBounds(s.Items), properties: map[string]*bounds{}}
 	if s.ValueValidation != nil {
 		b.ValueValidation = *s.ValueValidation
 	}
@@ -53,36 +53,36 @@ func newBounds(s *structuralschema.Structural) *bounds {
 	return b
 }
 
-// admitValue reports whether a value is certainly valid. False means that the full validator must decide.
-func (b *bounds) admitValue(value any) bool {
+// acceptsValue reports whether a value is certainly valid. False means that the full validator must decide.
+func (b *bounds) acceptsValue(value any) bool {
 	if b == nil {
 		return false
 	}
 	switch v := value.(type) {
 	case map[string]any:
-		return b.kind == "object" && b.Enum == nil && b.admitFields(v)
+		return b.schemaType == "object" && b.Enum == nil && b.acceptsFields(v)
 	case []any:
-		return b.kind == "array" && b.Enum == nil && inRange(int64(len(v)), b.MinItems, b.MaxItems) &&
-			!slices.ContainsFunc(v, func(item any) bool { return !b.items.admitValue(item) })
+		return b.schemaType == "array" && b.Enum == nil && inRange(int64(len(v)), b.MinItems, b.MaxItems) &&
+			!slices.ContainsFunc(v, func(item any) bool { return !b.items.acceptsValue(item) })
 	case string:
-		return b.kind == "string" && inRange(int64(utf8.RuneCountInString(v)), b.MinLength, b.MaxLength) &&
+		return b.schemaType == "string" && inRange(int64(utf8.RuneCountInString(v)), b.MinLength, b.MaxLength) &&
 			b.enumAllows(value) && (b.pattern == nil || b.pattern.MatchString(v))
 	case int64:
-		return b.kind == "integer" && v >= math.MinInt32 && v <= math.MaxInt32 &&
+		return b.schemaType == "integer" && v >= math.MinInt32 && v <= math.MaxInt32 &&
 			inRange(float64(v), b.Minimum, b.Maximum) && b.enumAllows(value)
 	case bool:
-		return b.kind == "boolean" && b.enumAllows(value)
+		return b.schemaType == "boolean" && b.enumAllows(value)
 	}
 	return false
 }
 
-func (b *bounds) admitFields(fields map[string]any) bool {
+func (b *bounds) acceptsFields(fields map[string]any) bool {
 	for name, value := range fields {
 		field, declared := b.properties[name]
 		if !declared {
 			field = b.items
 		}
-		if !field.admitValue(value) {
+		if !field.acceptsValue(value) {
 			return false
 		}
 	}
@@ -99,7 +99,7 @@ func inRange[T int64 | float64](n T, least, most *T) bool {
 	return (least == nil || n >= *least) && (most == nil || n <= *most)
 }
 
-// admitObject is like admitValue for a whole object. It skips the metadata, which is checked elsewhere, unless the
+// admitObject is like acceptsValue for a whole object. It skips the metadata, which is checked elsewhere, unless the
 // schema has limits for it.
 func (b *bounds) admitObject(object map[string]any) bool {
 	if b == nil {
@@ -109,5 +109,5 @@ func (b *bounds) admitObject(object map[string]any) bool {
 		defer func(whole any) { object["metadata"] = whole }(object["metadata"])
 		object["metadata"] = map[string]any{}
 	}
-	return b.admitValue(object)
+	return b.acceptsValue(object)
 }

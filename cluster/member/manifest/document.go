@@ -15,13 +15,13 @@ import (
 // parser finds the objects in the documents of one file.
 type parser struct {
 	Options
-	file        string
-	known       map[string]Entry // valid objects by source
-	out         File
-	document    int   // number of the current document, 1-based
-	sizes       sizes // sizes of the anchored nodes in the current document
-	aliasBudget int64 // size that the remaining documents may have after their aliases are expanded
-	nonObjects  int   // number of problems in documents that are not meant as Kubernetes objects
+	file              string
+	known             map[string]Entry // valid objects by source
+	out               File
+	document          int           // number of the current document, 1-based
+	sizes             nodeSizeCache // sizes of the anchored nodes in the current document
+	aliasBudget       int64         // size that the remaining documents may have after their aliases are expanded
+	nonObjectProblems int           // number of problems in documents that are not meant as Kubernetes objects
 }
 
 // typeMeta holds the apiVersion and kind of an object.
@@ -62,7 +62,7 @@ func (p *parser) run(data []byte) (out File) {
 			return broken(member.Problem{File: p.file, Document: p.document, Line: f.line, Message: f.message})
 		}
 	}
-	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.nonObjects > 0 && p.nonObjects == len(p.out.Problems)
+	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.nonObjectProblems > 0 && p.nonObjectProblems == len(p.out.Problems)
 	slices.SortStableFunc(p.out.Problems, func(a, b member.Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), strings.Compare(a.Field, b.Field),
 			strings.Compare(a.Message, b.Message))
@@ -130,7 +130,7 @@ func (p *parser) parseTrees(text piece) ([]*yaml.Node, *fault) {
 		return nil, cmp.Or(text.jsonSyntaxFault, textTooLarge(text))
 	}
 	roots, f := text.parse()
-	p.sizes = sizes{}
+	p.sizes = nodeSizeCache{}
 	p.aliasBudget += maxAliasGrowth * int64(len(text.text))
 	for _, root := range roots {
 		p.aliasBudget -= p.sizes.of(root)
@@ -142,7 +142,8 @@ func (p *parser) parseTrees(text piece) ([]*yaml.Node, *fault) {
 	return roots, f
 }
 
-// parseNode parses an object, or the items of a list. If the node is itself a list item, list is the type of that list.
+// parseNode parses an object, or the items of a list. If the node is itself a list item, the second argument is the
+// apiVersion and kind of the enclosing list.
 func (p *parser) parseNode(root *yaml.Node, list typeMeta) {
 	root = resolveAlias(root)
 	t := typeMetaOf(root)

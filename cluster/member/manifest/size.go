@@ -23,12 +23,12 @@ const (
 	infiniteSize = 1 << 40
 )
 
-// sizes caches the sizes of the nodes that have an anchor. The cache keeps the time to measure a document linear in its
+// nodeSizeCache caches the sizes of the nodes that have an anchor. The cache keeps the time to measure a document linear in its
 // text, however much its aliases expand.
-type sizes map[*yaml.Node]int64
+type nodeSizeCache map[*yaml.Node]int64
 
-// of returns the size of a node as JSON, not counting escapes.
-func (s sizes) of(n *yaml.Node) int64 {
+// of returns how many bytes a node has as JSON, not counting escapes.
+func (s nodeSizeCache) of(n *yaml.Node) int64 {
 	n = resolveAlias(n)
 	if size, known := s[n]; known {
 		return size

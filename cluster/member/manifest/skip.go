@@ -45,7 +45,7 @@ func (p *parser) skipObject(root *yaml.Node, t typeMeta) {
 		value, _ := converter{lenient: true}.convert(spec, "", 0)
 		s.Spec, _ = value.(map[string]any)
 	}
-	if isPolicy(t, s.Spec) {
+	if isForeignPolicy(t, s.Spec) {
 		s.Why = ForeignPolicy
 		s.Problems = p.report(s.Ref.String(), root, fault{field: "kind", message: fmt.Sprintf("kind %s of %s "+
 			"configures another implementation of the Gateway API, and has no effect on Fleetgate. Replace it with "+
@@ -54,8 +54,8 @@ func (p *parser) skipObject(root *yaml.Node, t typeMeta) {
 	p.out.Skipped = append(p.out.Skipped, s)
 }
 
-// isPolicy reports whether an object attaches to objects of the Gateway API (GEP-713), or is a policy for a Service.
-func isPolicy(t typeMeta, spec map[string]any) bool {
+// isForeignPolicy reports whether an object attaches to objects of the Gateway API (GEP-713), or is a policy for a Service.
+func isForeignPolicy(t typeMeta, spec map[string]any) bool {
 	for _, field := range []string{"targetRef", "targetRefs", "targetSelectors", "parentRefs"} {
 		targets, isList := spec[field].([]any)
 		if !isList {
@@ -74,7 +74,7 @@ func isPolicy(t typeMeta, spec map[string]any) bool {
 	return false
 }
 
-// isEncrypted reports whether SOPS has encrypted a document. It then adds its own metadata at the top level.
+// isEncrypted reports whether SOPS has encrypted a document, which shows in the top-level "sops" key that SOPS adds.
 func isEncrypted(root *yaml.Node) bool { return lookup(lookup(root, "sops"), "mac") != nil }
 
 // skipEncrypted records an encrypted object. Its kind and name may be encrypted too.
@@ -126,7 +126,7 @@ func (p *parser) refuseNonObject(root *yaml.Node, t typeMeta) {
 	}
 	p.refuse(nil, root, f)
 	if !looksLikeObject(root) && (root.Kind != yaml.SequenceNode || !slices.ContainsFunc(root.Content, looksLikeObject)) {
-		p.nonObjects++
+		p.nonObjectProblems++
 	}
 }
 

@@ -102,7 +102,7 @@ func shiftLines(n *yaml.Node, by int) {
 	}
 }
 
-var syntaxPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+var yamlErrorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
 
 // syntaxFault converts an error of the YAML library into a fault.
 func (p piece) syntaxFault(err error) *fault {
@@ -118,7 +118,7 @@ func (p piece) syntaxFault(err error) *fault {
 		remedy = "Define the anchor above this line, in the same document, or put the value in quotes"
 	}
 	return &fault{line: p.line + line - 1,
-		message: fmt.Sprintf("invalid YAML: %s. %s", syntaxPrefix.ReplaceAllString(err.Error(), ""), remedy)}
+		message: fmt.Sprintf("invalid YAML: %s. %s", yamlErrorPrefix.ReplaceAllString(err.Error(), ""), remedy)}
 }
 
 // errorLine finds the line of a syntax error, and returns its number and text. It searches for the shortest prefix of

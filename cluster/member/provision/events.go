@@ -25,10 +25,10 @@ var eventsResource = schema.GroupVersionResource{Version: "v1", Resource: "event
 var eventSelectors = []string{"involvedObject.kind=Service", "involvedObject.kind=DaemonSet,reason=FailedCreate"}
 
 const (
-	// Events have a budget of their own, so that a flood of them cannot stop provisioning.
+	// Events have their own limits on count and bytes, so that a flood of them cannot stop provisioning.
 	maxEvents, maxEventBytes = 20_000, 64 << 20
-	// eventsSyncTimeout is how long a new writer waits for the first list of Events. Until the list arrives, the writer
-	// does not report the problems that only Events show.
+	// eventsSyncTimeout is how long a replica that starts provisioning a cluster waits for the first list of Events.
+	// Until the list arrives, it does not report the problems that only Events show.
 	eventsSyncTimeout = 3 * time.Second
 )
 

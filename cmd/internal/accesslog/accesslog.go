@@ -35,7 +35,8 @@ type Nginx struct {
 	Upstream  string `json:"upstream,omitempty"` // NAMESPACE-SERVICE-PORT, or DefaultUpstream
 	Canary    string `json:"canary,omitempty"`   // the canary upstream that nginx chose instead
 	Forwarded bool   `json:"forwarded,omitempty"`
-	// StatusOnly means that the line does not show whether nginx or a backend responded, or which backend.
+	// StatusOnly means that only Status is reliable: the line does not show whether nginx or a backend responded, or
+	// which backend.
 	StatusOnly bool `json:"statusOnly,omitempty"`
 }
 
@@ -57,8 +58,8 @@ type Summary struct {
 	Faults     []Fault `json:"faults,omitempty"` // one for each reason
 }
 
-// Incomplete reports whether more than a tenth of the requests may have been lost in unreadable lines. It ignores lines
-// in a known format that hold an invalid request, because scanners cause many of them.
+// Incomplete reports whether more than a tenth of the requests may have been lost in unreadable lines. Lines in a known
+// format that hold an invalid request do not count as lost, because vulnerability scanners cause many of them.
 func (s *Summary) Incomplete() bool {
 	lost := 0
 	for _, f := range s.Faults {
@@ -84,10 +85,10 @@ type Log struct {
 
 // Size limits for reading a log.
 const (
-	MaxEntries    = 2_000_000
-	maxBytes      = 1 << 30 // total size of the distinct requests
-	maxLineBytes  = 64 << 10
-	maxFaultLines = 20
+	MaxEntries              = 2_000_000
+	maxDistinctRequestBytes = 1 << 30 // total size of the distinct requests
+	maxLineBytes            = 64 << 10
+	maxFaultLines           = 20
 )
 
 var errLineTooLong = errors.New("longer than 64 KiB")
@@ -98,7 +99,7 @@ func Read(from io.Reader, progress func(lines int)) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := collector{seen: map[Request]int{}}
+	l := collector{entryIndexes: map[Request]int{}}
 	for {
 		line, err := readLine(in)
 		if errors.Is(err, io.EOF) {
@@ -113,7 +114,7 @@ func Read(from io.Reader, progress func(lines int)) (*Log, error) {
 		case line != "":
 			l.add(line)
 		}
-		if len(l.Entries) > MaxEntries || l.bytes > maxBytes {
+		if len(l.Entries) > MaxEntries || l.distinctRequestBytes > maxDistinctRequestBytes {
 			return nil, fmt.Errorf("line %d: the limit is %d different requests, or 1 GiB of them: replay a part of "+
 				"the log", l.Lines, MaxEntries)
 		}
@@ -154,8 +155,8 @@ func readLine(in *bufio.Reader) (string, error) {
 // collector builds a Log.
 type collector struct {
 	Log
-	seen  map[Request]int // index of each request in Entries
-	bytes int
+	entryIndexes         map[Request]int // index of each request in Entries
+	distinctRequestBytes int
 }
 
 func (l *collector) add(line string) {
@@ -168,10 +169,10 @@ func (l *collector) add(line string) {
 		return
 	}
 	l.Requests++
-	at, known := l.seen[r]
+	at, known := l.entryIndexes[r]
 	if !known {
 		at = len(l.Entries)
-		l.seen[r], l.Entries, l.bytes = at, append(l.Entries, Entry{Request: r, Line: l.Lines}), l.bytes+len(line)
+		l.entryIndexes[r], l.Entries, l.distinctRequestBytes = at, append(l.Entries, Entry{Request: r, Line: l.Lines}), l.distinctRequestBytes+len(line)
 	}
 	l.Entries[at].Count++
 }

@@ -35,9 +35,9 @@ func (o jsonLine) hasAny(names ...string) bool {
 	return false
 }
 
-// unquotedValue matches an unquoted JSON value, along with the end of its key and the following delimiter. Quotes
-// within strings are escaped, so a client cannot forge a key.
-var unquotedValue = regexp.MustCompile(`(\w"\s*:)\s*([-\d][-\d.,: ]*?|)\s*(,\s*"|})`)
+// unquotedValuePattern matches an unquoted JSON value, along with the end of its key and the following delimiter.
+// Quotes within strings are escaped, so text from a client cannot match as a key.
+var unquotedValuePattern = regexp.MustCompile(`(\w"\s*:)\s*([-\d][-\d.,: ]*?|)\s*(,\s*"|})`)
 
 // decodeJSONLine decodes a line, and tolerates the invalid JSON that nginx writes. An unquoted nginx variable may be
 // empty, a dash, or a list after a retry. nginx also writes \xHH escapes unless log-format-escape-json is set.
@@ -45,7 +45,7 @@ func decodeJSONLine(line string) (o jsonLine, ok bool) {
 	if json.Unmarshal([]byte(line), &o) == nil {
 		return o, true
 	}
-	line = unquotedValue.ReplaceAllString(line, `$1"$2"$3`)
+	line = unquotedValuePattern.ReplaceAllString(line, `$1"$2"$3`)
 	if json.Unmarshal([]byte(line), &o) == nil {
 		return o, true
 	}
@@ -59,7 +59,7 @@ func parseJSON(line string) (r Request, err error) {
 	inner, wrapped := o["log"].(string)
 	switch {
 	case !ok:
-		return r, errJSON
+		return r, errMalformedJSON
 	case wrapped && strings.TrimSpace(inner) == "":
 		return r, errNotRequest
 	case wrapped:
@@ -69,7 +69,7 @@ func parseJSON(line string) (r Request, err error) {
 	}
 	r = Request{Method: o.firstValue("method", "request_method"), Target: o.target(),
 		Host: o.firstValue("authority", "host", "vhost", "http_host"), Scheme: o.firstValue("scheme"),
-		Client: o.firstValue("downstream_remote_address", "remote_addr"), Route: routeOf(o.firstValue("route_name"))}
+		Client: o.firstValue("downstream_remote_address", "remote_addr"), Route: routeFromEnvoyName(o.firstValue("route_name"))}
 	if request := o.firstValue("request"); request != "" {
 		r.setRequestLine(request)
 	}
@@ -86,8 +86,8 @@ func parseJSON(line string) (r Request, err error) {
 	return r, r.normalize()
 }
 
-// target returns the path and the query. If the log format has a separate field for the query, the path is nginx's
-// $uri, which is decoded and must be escaped again.
+// target returns the request's path and query. If the log format has a separate field for the query, the path comes
+// from nginx's $uri. nginx percent-decodes that variable, so target encodes it again.
 func (o jsonLine) target() string {
 	queries := []string{"request_query", "args", "query_string"}
 	if o.firstValue("request_uri") != "" || !o.hasAny(queries...) {
@@ -98,7 +98,8 @@ func (o jsonLine) target() string {
 		return path
 	}
 	u := url.URL{Path: path, RawQuery: o.firstValue(queries...)}
-	if plain, err := url.PathUnescape(path); err == nil { // The path may contain escapes from decodeJSONLine.
+	// decodeJSONLine may have turned nginx's \xHH into %HH, which must not be encoded twice.
+	if plain, err := url.PathUnescape(path); err == nil {
 		u.Path, u.RawPath = plain, path
 	}
 	return u.RequestURI()

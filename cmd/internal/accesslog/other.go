@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// errNotRequest means that a line is recognized as something other than a request. A pod's output always has lines of
-// this kind.
+// errNotRequest means that a line is recognized as something other than a request, such as a program's own message.
+// That is not a fault, because a pod's output always has such lines.
 var errNotRequest = errors.New("no line of a request")
 
-// programMessagePattern matches known non-request lines, up to their first quote. The lines may have a prefix from
-// kubectl or a container runtime.
+// programMessagePattern matches the messages that ingress-nginx and Envoy print among their access log lines. It is
+// applied to the part of a line before the first quote, which may have a prefix from kubectl or a container runtime.
 var programMessagePattern = regexp.MustCompile(`(^|\s)(` + strings.Join([]string{
 	`[IWEF]\d{4} \d\d:\d\d:\d\d\.`,                         // a message of the ingress-nginx controller
 	`-{20,}$|NGINX Ingress controller$`,                    // the controller's banner

@@ -10,10 +10,10 @@ import (
 
 // These errors explain why a line is unreadable. They never quote the line, because it may hold credentials.
 var (
-	errFormat         = errors.New("not in a known format of access logs")
+	errUnknownFormat  = errors.New("not in a known format of access logs")
 	errInvalidRequest = errors.New("no valid method and path")
 	errInvalidHost    = errors.New("no valid host")
-	errJSON           = errors.New("malformed JSON")
+	errMalformedJSON  = errors.New("malformed JSON")
 	errCarriageReturn = errors.New("lines end with a carriage return alone: convert them to line feeds")
 )
 
@@ -33,13 +33,14 @@ func parseRequest(line string) (r Request, err error) {
 	case strings.Contains(line, "\r"):
 		return r, errCarriageReturn
 	case quote < 0:
-		return r, errFormat
+		return r, errUnknownFormat
 	case strings.HasSuffix(strings.TrimSpace(line[:quote]), "{"):
 		return parseJSON(line[strings.LastIndexByte(line[:quote], '{'):])
 	}
 	head := strings.TrimSpace(line[:quote])
 	request, rest, _ := strings.Cut(line[quote+1:], `" `)
-	// In nginx's format, [TIME] directly precedes the request. In Envoy's format, the client does.
+	// In nginx's format, [TIME] directly precedes the quoted request. In Envoy's format, the client's address precedes
+	// it.
 	if strings.HasSuffix(head, "]") {
 		r, err = parseNginx(head, rest)
 	} else {
@@ -58,13 +59,13 @@ func parseRequest(line string) (r Request, err error) {
 func parseEnvoy(head, rest string) (Request, error) {
 	f := strings.Fields(rest)
 	if len(f) < 7 || f[4] != "->" {
-		return Request{}, errFormat
+		return Request{}, errUnknownFormat
 	}
-	return Request{Client: head[strings.LastIndexByte(head, ' ')+1:], Host: f[3], Route: routeOf(f[6])}, nil
+	return Request{Client: head[strings.LastIndexByte(head, ' ')+1:], Host: f[3], Route: routeFromEnvoyName(f[6])}, nil
 }
 
-// routeOf extracts "Kind namespace/name" from the name of an Envoy route. It returns "" if the name has another form.
-func routeOf(name string) string {
+// routeFromEnvoyName extracts "Kind namespace/name" from the name of an Envoy route. It returns "" if the name has another form.
+func routeFromEnvoyName(name string) string {
 	if parts := strings.Split(name, "/"); len(parts) == 5 {
 		return parts[0] + " " + parts[1] + "/" + parts[2]
 	}
@@ -83,7 +84,7 @@ func parseNginx(head, rest string) (r Request, err error) {
 	f := strings.Fields(parts[len(parts)-1])
 	r.Nginx.Status, _ = strconv.Atoi(status)
 	if r.Nginx.Status <= 0 || len(parts) < 5 || len(f) < 9 || !isBracketed(f[2]) || !isBracketed(f[3]) {
-		return r, errFormat
+		return r, errUnknownFormat
 	}
 	r.Nginx.Upstream, r.Nginx.Canary = emptyIfDash(strings.Trim(f[2], "[]")), emptyIfDash(strings.Trim(f[3], "[]"))
 	r.Nginx.Forwarded = f[4] != "-"
@@ -116,7 +117,8 @@ func (r *Request) setRequestLine(line string) {
 	r.Target, _, _ = strings.Cut(line, " ")
 }
 
-// normalize normalizes a request, and returns an error if it cannot be replayed.
+// normalize brings the request's target, host, scheme and client address into a canonical form. It returns an error if
+// the request cannot be replayed.
 func (r *Request) normalize() error {
 	if r.Nginx.Status != 0 { // nginx writes quotes and bytes outside of ASCII as \xHH
 		r.Target = strings.ReplaceAll(r.Target, `\x`, "%")

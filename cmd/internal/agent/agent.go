@@ -34,9 +34,10 @@ type Config struct {
 	Log *slog.Logger
 	// Admin is the socket of Envoy's admin interface. If it is empty, the agent reports no traffic to the replicas.
 	Admin string
-	// AbsentClaims counts the logins that lack a claim. It may be nil.
+	// AbsentClaims counts the authentications whose token lacks an expected claim. It may be nil.
 	AbsentClaims *traffic.AbsentClaims
-	// Loopback allows identity providers to have loopback addresses. It is meant for a single machine without tenants.
+	// Loopback allows identity providers to have loopback addresses. It is meant for development on one machine, where
+	// no untrusted user writes policies.
 	Loopback bool
 	Now      func() time.Time // clock for sessions and fetched keys; nil means time.Now
 }
@@ -46,17 +47,19 @@ type Agent struct {
 	Socket      string // the path for xds.BootstrapConfig.Agent
 	Credentials Credentials
 
-	log           *slog.Logger
-	checkers      map[string]checker // keyed by envoy.Question.Check
-	mux           *http.ServeMux     // serves all requests except gRPC
-	server        *http.Server
-	tempDir       string                 // holds Socket if a path in Config.Dir would be too long
+	log      *slog.Logger
+	checkers map[string]checker // keyed by envoy.Question.Check
+	mux      *http.ServeMux     // serves all requests except gRPC
+	server   *http.Server
+	// a temporary directory for Socket, used if a path in Config.Dir would be too long
+	tempDir       string
 	recentTraffic *traffic.RecentCounter // nil without Config.Admin
-	fastPath      *luaFastPath           // nil if this system does not support the Lua fast path
+	// lets Envoy's Lua filter decide without calling the agent; nil if this system does not support it
+	fastPath *luaFastPath
 }
 
-// registerCheckers registers the checkers for passwords and API keys.
-func (a *Agent) registerCheckers() {
+// registerCredentialCheckers registers the checkers for passwords and API keys.
+func (a *Agent) registerCredentialCheckers() {
 	a.checkers = map[string]checker{
 		credential.CheckBasic:  newBasicAuth().check,
 		credential.CheckAPIKey: checkAPIKey,
@@ -66,9 +69,9 @@ func (a *Agent) registerCheckers() {
 // Start returns an agent that serves until it is closed.
 func Start(c Config) (*Agent, error) {
 	a := &Agent{log: c.Log, mux: http.NewServeMux()}
-	a.registerCheckers()
-	a.registerProviders(c)
-	a.checkers[envoy.CheckReport] = newReportLogger(c).check
+	a.registerCredentialCheckers()
+	a.registerIdentityProviderHandlers(c)
+	a.checkers[envoy.CheckReport] = newReportModeLogger(c).logAndAllow
 	lis, err := a.listen(c.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("socket of the agent: %w", err)
@@ -82,8 +85,8 @@ func Start(c Config) (*Agent, error) {
 		a.recentTraffic = traffic.NewRecentCounter(adminTransport(c.Admin), "http://envoy")
 	}
 	a.server = &http.Server{Handler: a.handler(), Protocols: &http.Protocols{}, ReadHeaderTimeout: 10 * time.Second,
-		// The server's limit also counts the handlers of abandoned requests, and the server closes a connection that
-		// has too many of them. So set the limit very high.
+		// MaxConcurrentStreams also counts handlers that still run for requests that Envoy has abandoned, and the
+		// server closes a connection that has too many of them. So set it very high.
 		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 1 << 30},
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn)}
 	a.server.Protocols.SetUnencryptedHTTP2(true)
@@ -97,15 +100,15 @@ func (a *Agent) Close() error {
 	return errors.Join(a.server.Close(), a.fastPath.close(), os.RemoveAll(a.tempDir))
 }
 
-// maxSocketPath is the length of the longest path of a Unix socket on macOS. Linux allows 107 bytes.
-const maxSocketPath = 103
+// maxSocketPathLength is the length of the longest path of a Unix socket on macOS. Linux allows 107 bytes.
+const maxSocketPathLength = 103
 
 func (a *Agent) listen(dir string) (_ net.Listener, err error) {
 	const name = "agent.sock"
 	if a.Socket, err = filepath.Abs(filepath.Join(dir, name)); err != nil {
 		return nil, err
 	}
-	if len(a.Socket) > maxSocketPath {
+	if len(a.Socket) > maxSocketPathLength {
 		if a.tempDir, err = os.MkdirTemp("", "fleetgate"); err != nil {
 			return nil, err
 		}

@@ -13,8 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
 
-// checkAPIKey checks the key from the first source that has one. It denies the request if that source has several
-// keys, because the backend might read one that was not checked.
+// checkAPIKey checks a request's API key. It takes the key from the first configured source (a header, cookie or query
+// parameter) that has one. It denies the request if that source has several keys, because the backend might read one
+// that was not checked.
 func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	var settings credential.Settings
 	if err := json.Unmarshal(r.settings, &settings); err != nil {
@@ -66,13 +67,14 @@ func (r *request) keysIn(s credential.Source) (found []string, removal *authv3.O
 	return found, &authv3.OkHttpResponse{HeadersToRemove: []string{s.Header}}
 }
 
-// keysInQuery is keysIn for a query parameter. It rewrites the path itself, because Envoy would sort the remaining
-// parameters when removing one.
+// keysInQuery is like keysIn, for a query parameter. Its mutation replaces the whole :path header, because Envoy's own
+// removal of a parameter would sort the remaining ones.
 func (r *request) keysInQuery(name string) (found []string, removal *authv3.OkHttpResponse) {
 	path, query, _ := strings.Cut(strings.Join(r.headers(":path"), ""), "?")
 	found, rest := cutPairs(query, "&", name)
 	for i, key := range found {
-		if plain, err := url.PathUnescape(key); err == nil { // Keys contain no spaces, so + is literal.
+		// Not QueryUnescape: keys contain no spaces, so + stands for itself.
+		if plain, err := url.PathUnescape(key); err == nil {
 			found[i] = plain
 		}
 	}
@@ -107,8 +109,8 @@ func cutPairs(list, separator, name string) (values []string, rest string) {
 	return values, strings.Join(others, separator)
 }
 
-// replaceHeader returns a request mutation that sets a header to a value from the client. A gRPC response can hold only
-// UTF-8, so if the value is not valid UTF-8, its non-ASCII bytes are percent-encoded.
+// replaceHeader returns a request mutation that sets a header. The value comes from the client and may hold any bytes,
+// but a gRPC response can hold only UTF-8. So if the value is not valid UTF-8, its non-ASCII bytes are percent-encoded.
 func replaceHeader(name, value string) *authv3.OkHttpResponse {
 	if strings.ToValidUTF8(value, "") != value {
 		var escaped strings.Builder

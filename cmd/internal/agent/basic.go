@@ -22,33 +22,33 @@ import (
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
 
-// hashWaitTimeout is how long a password may wait in the scheduler before it is hashed.
+// hashWaitTimeout is how long a password check may wait for its turn in the hashScheduler.
 const hashWaitTimeout = 5 * time.Second
 
 // basicAuth checks HTTP Basic authentication.
 type basicAuth struct {
-	hmacKey   []byte // HMAC key for the digests of verified passwords; never leaves this process
-	scheduler *hashScheduler
-	flights   singleflight.Group // merges identical checks, since a browser sends many requests at once
-	matches   func(credential.Hash, string) bool
+	hmacKey         []byte // HMAC key for the digests of verified passwords; never leaves this process
+	scheduler       *hashScheduler
+	inFlightChecks  singleflight.Group // merges identical checks, since a browser sends many requests at once
+	passwordMatches func(credential.Hash, string) bool
 }
 
-// newBasicAuth returns a basicAuth that hashes on at most half of the cores, leaving the rest to Envoy.
+// newBasicAuth returns a basicAuth that uses at most half of the cores to hash passwords, leaving the rest to Envoy.
 func newBasicAuth() *basicAuth {
 	return &basicAuth{hmacKey: []byte(rand.Text()), scheduler: newHashScheduler(max(1, runtime.GOMAXPROCS(0)/2)),
-		matches: credential.Hash.Matches}
+		passwordMatches: credential.Hash.Matches}
 }
 
 // passwordFile is one parsed version of an htpasswd file.
 type passwordFile struct {
-	users credential.Users
-	decoy credential.Hash // checked for unknown users, so that they take as long as known users
-	// verified maps the text of a password hash to the digest of its correct password, once a request has supplied that
-	// password.
+	users     credential.Users
+	decoyHash credential.Hash // checked for unknown users, so that response times do not reveal which users exist
+	// verified caches successful checks. It maps the text of a password hash in the file to an HMAC of the correct
+	// password, once a request has supplied that password.
 	verified *sync.Map
 }
 
-func parsePasswords(s *secret) (*passwordFile, error) {
+func parsePasswordFile(s *secret) (*passwordFile, error) {
 	return parseOnce(s, func(file []byte) (*passwordFile, error) {
 		users, err := credential.ParseUsers(file)
 		if err != nil {
@@ -88,15 +88,16 @@ func (b *basicAuth) check(_ context.Context, r *request) (*authv3.CheckResponse,
 	return r.allowAs(settings, user, &authv3.OkHttpResponse{HeadersToRemove: []string{"authorization"}}), nil
 }
 
-// verify reports whether password is correct for user. It caches a correct password, so that it is hashed only once.
+// verify reports whether password is correct for user. It caches an HMAC of a correct password, so that the slow
+// password hash is computed only once.
 func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
-	file, err := parsePasswords(s)
+	file, err := parsePasswordFile(s)
 	if err != nil {
 		return false, err
 	}
 	hash, known := file.users[user]
 	if !known {
-		hash = file.decoy
+		hash = file.decoyHash
 	}
 	mac := hmac.New(sha256.New, b.hmacKey)
 	mac.Write([]byte(hash.Text + ":" + password))
@@ -104,12 +105,12 @@ func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
 	if right, ok := file.verified.Load(hash.Text); ok && hmac.Equal(right.([]byte), digest) && known {
 		return true, nil
 	}
-	right, err, _ := b.flights.Do(s.name+":"+user+":"+string(digest), func() (any, error) {
+	right, err, _ := b.inFlightChecks.Do(s.name+":"+user+":"+string(digest), func() (any, error) {
 		// Do not use the request's context, because other requests share the result.
 		ctx, cancel := context.WithTimeout(context.Background(), hashWaitTimeout)
 		defer cancel()
 		right := false
-		err := b.scheduler.run(ctx, s, func() { right = b.matches(hash, password) })
+		err := b.scheduler.run(ctx, s, func() { right = b.passwordMatches(hash, password) })
 		if right && known {
 			file.verified.Store(hash.Text, digest)
 		}
@@ -118,8 +119,8 @@ func (b *basicAuth) verify(s *secret, user, password string) (bool, error) {
 	return right == true && known, err
 }
 
-// allowAs allows a request that has authenticated as the named user or client. removal strips the credentials from the
-// request.
+// allowAs allows a request that has authenticated as the named user or client. removal is the mutation that strips the
+// credentials from the request. It is applied unless the settings forward the credentials to the backend.
 func (r *request) allowAs(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
 	if s.Forward {

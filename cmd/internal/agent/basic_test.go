@@ -27,7 +27,7 @@ func TestRightPasswordIsHashedOnce(t *testing.T) {
 		var c Credentials
 		var hashed atomic.Int32
 		b, s := newBasicAuth(), setSecret(&c, "c/ns/a", aliceLine)
-		b.matches = func(h credential.Hash, password string) bool {
+		b.passwordMatches = func(h credential.Hash, password string) bool {
 			hashed.Add(1)
 			time.Sleep(time.Millisecond)
 			return h.Matches(password)
@@ -60,7 +60,7 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 		var all sync.WaitGroup
 		b, begin := newBasicAuth(), make(chan struct{})
 		b.scheduler = newHashScheduler(1)
-		b.matches = func(_ credential.Hash, password string) bool {
+		b.passwordMatches = func(_ credential.Hash, password string) bool {
 			<-begin
 			order = append(order, password)
 			return false
@@ -70,7 +70,7 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 			s := setSecret(&c, fmt.Sprint("c/flooded/", p), aliceLine)
 			for i := range 1 + maxQueuedPasswords + surplus {
 				all.Go(func() {
-					if _, err := b.verify(s, "alice", fmt.Sprint(i)); errors.Is(err, errBusy) {
+					if _, err := b.verify(s, "alice", fmt.Sprint(i)); errors.Is(err, errHashQueueFull) {
 						refused.Add(1)
 					}
 				})

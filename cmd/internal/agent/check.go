@@ -25,12 +25,13 @@ type checker func(context.Context, *request) (*authv3.CheckResponse, error)
 // request holds a client's request and the parameters of its auth check.
 type request struct {
 	*authv3.AttributeContext_HttpRequest
-	settings []byte           // JSON
-	secret   *secret          // nil if the auth check names no credentials
-	metadata *corev3.Metadata // the dynamic metadata that the ext_authz filter sends
-	client   string           // the client's address
-	// cacheResult lets Envoy's Lua fast path reuse a successful result. removed is the header that Envoy must remove,
-	// and name is the authenticated user or client. cacheResult may be nil.
+	settings      []byte           // JSON
+	secret        *secret          // nil if the auth check names no credentials
+	metadata      *corev3.Metadata // the dynamic metadata that the ext_authz filter sends
+	clientAddress string           // the client's address
+	// cacheResult caches a successful check, so that Envoy's Lua filter can accept the same credentials without calling
+	// the agent. removed is the header that Envoy must remove, and name is the authenticated user or client.
+	// cacheResult may be nil.
 	cacheResult func(removed, name string)
 }
 
@@ -75,8 +76,8 @@ func (a *Agent) check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Che
 		return nil, errors.New("this release does not know the check " + q.Check)
 	}
 	r := &request{AttributeContext_HttpRequest: in.GetAttributes().GetRequest().GetHttp(), settings: q.Settings,
-		metadata: in.GetAttributes().GetMetadataContext(),
-		client:   in.GetAttributes().GetSource().GetAddress().GetSocketAddress().GetAddress()}
+		metadata:      in.GetAttributes().GetMetadataContext(),
+		clientAddress: in.GetAttributes().GetSource().GetAddress().GetSocketAddress().GetAddress()}
 	if q.Credentials != "" {
 		if r.secret, err = a.Credentials.await(ctx, q.Credentials); err != nil {
 			return nil, err

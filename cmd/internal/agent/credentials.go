@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// The agent and Envoy receive their parts of a change over separate xDS streams, and either may receive its part first.
-// A replica waits only briefly for the agent, and replicas of earlier releases do not wait at all.
+// When a change affects both, the agent receives the credentials and Envoy receives the routes, over separate xDS
+// streams. Either may receive its update first: a replica delays Envoy's update only briefly for the agent's ACK, and
+// replicas of earlier releases do not delay it at all.
 const (
 	// maxStreamSkew is how long a request waits for credentials that Envoy already refers to. It is also how long
 	// deleted credentials are kept for routes that Envoy has not replaced yet.
@@ -21,18 +22,18 @@ const (
 
 // Credentials holds the secrets of AccessPolicies, keyed by their SDS names. The zero value is empty.
 type Credentials struct {
-	mu          sync.Mutex
-	secrets     map[string]*secret
-	added       chan struct{} // closed when a secret is set; nil if no request is waiting
-	lastDeleted string        // name of the most recently deleted secret
-	cache       authCache
+	mu              sync.Mutex
+	secrets         map[string]*secret
+	secretAdded     chan struct{} // closed when a secret is set; nil if no request is waiting
+	lastDeletedName string        // name of the most recently deleted secret
+	cache           authCache
 
 	waitingRequests atomic.Int32
-	missSignal      chan struct{} // see misses; guarded by mu
+	missSignal      chan struct{} // signalled when a request waits for missing credentials; guarded by mu
 }
 
-// misses returns a channel that is signalled when a request starts to wait for missing credentials.
-func (c *Credentials) misses() chan struct{} {
+// missingCredentialsSignal returns a channel that is signalled when a request starts to wait for missing credentials.
+func (c *Credentials) missingCredentialsSignal() chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.missSignal == nil {
@@ -47,17 +48,19 @@ type secret struct {
 	data          []byte
 	deleted       bool      // guarded by Credentials.mu
 	verified      *sync.Map // see passwordFile.verified; shared by all versions
-	// slots and revoked belong to authCache. Credentials.mu guards them too.
-	slots   map[uint16]struct{}
-	revoked bool
+	// cacheSlots holds the authCache slots with results for this version. revoked means that no more of its results may
+	// be cached. Credentials.mu guards both.
+	cacheSlots map[uint16]struct{}
+	revoked    bool
 
-	once   sync.Once
-	parsed any
-	err    error
+	once     sync.Once
+	parsed   any
+	parseErr error
 }
 
-// namespace returns the part of the name that all credentials of a tenant share.
-func (s *secret) namespace() string { return s.name[:strings.LastIndex(s.name, "/")+1] }
+// namespacePrefix returns the secret's name up to and including its last slash. All credentials from one Kubernetes
+// namespace share this prefix.
+func (s *secret) namespacePrefix() string { return s.name[:strings.LastIndex(s.name, "/")+1] }
 
 // Set adds or replaces a secret.
 func (c *Credentials) Set(name, version string, data []byte) {
@@ -72,9 +75,9 @@ func (c *Credentials) Set(name, version string, data []byte) {
 		c.cache.revoke(old)
 	}
 	c.secrets[name] = next
-	if c.added != nil {
-		close(c.added)
-		c.added = nil
+	if c.secretAdded != nil {
+		close(c.secretAdded)
+		c.secretAdded = nil
 	}
 }
 
@@ -86,7 +89,7 @@ func (c *Credentials) Delete(name string) {
 	if s == nil {
 		return
 	}
-	s.deleted, c.lastDeleted = true, name
+	s.deleted, c.lastDeletedName = true, name
 	time.AfterFunc(maxStreamSkew, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -104,8 +107,9 @@ func (c *Credentials) withAuthCache(use func(*authCache)) {
 	use(&c.cache)
 }
 
-// versions returns the secret versions to report to a replica after a reconnect. A replica checks that it is not behind
-// only if the client already holds a resource. So if all secrets were deleted, versions reports the last deleted name.
+// versions returns the secret versions to report to a replica after a reconnect. A replica that is behind could send
+// deleted secrets again, and it checks whether it is behind only if the client reports at least one resource. So if all
+// secrets were deleted, versions reports the last deleted name.
 func (c *Credentials) versions() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,8 +119,8 @@ func (c *Credentials) versions() map[string]string {
 			out[name] = s.version
 		}
 	}
-	if len(out) == 0 && c.lastDeleted != "" {
-		out[c.lastDeleted] = "deleted"
+	if len(out) == 0 && c.lastDeletedName != "" {
+		out[c.lastDeletedName] = "deleted"
 	}
 	return out
 }
@@ -128,7 +132,7 @@ func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 		return s, nil
 	}
 	select {
-	case c.misses() <- struct{}{}:
+	case c.missingCredentialsSignal() <- struct{}{}:
 	default:
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxStreamSkew)
@@ -155,19 +159,19 @@ func (c *Credentials) lookup(name string) (*secret, <-chan struct{}) {
 	if s := c.secrets[name]; s != nil {
 		return s, nil
 	}
-	if c.added == nil {
-		c.added = make(chan struct{})
+	if c.secretAdded == nil {
+		c.secretAdded = make(chan struct{})
 	}
-	return nil, c.added
+	return nil, c.secretAdded
 }
 
-// parseOnce returns the parsed form of a secret. It calls parse only once per version, so the result may hold state
-// that must not outlive the version.
+// parseOnce returns the parsed form of a secret. It calls parse only once per version of the secret, and all callers
+// share the result. So the result can hold state that must be discarded when the secret changes.
 func parseOnce[T any](s *secret, parse func([]byte) (T, error)) (T, error) {
-	s.once.Do(func() { s.parsed, s.err = parse(s.data) })
+	s.once.Do(func() { s.parsed, s.parseErr = parse(s.data) })
 	out, ok := s.parsed.(T)
 	if !ok {
 		return out, fmt.Errorf("the credentials are a %T", s.parsed)
 	}
-	return out, s.err
+	return out, s.parseErr
 }

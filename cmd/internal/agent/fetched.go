@@ -17,7 +17,8 @@ const (
 	maxRefreshWait = time.Second
 )
 
-// errWithdrawn is wrapped by a fetch error that invalidates the cached value.
+// errWithdrawn is wrapped by a fetch error to signal that the cached value must no longer be used. After other errors,
+// the value stays usable until its maximum age.
 var errWithdrawn = errors.New("withdrawn")
 
 var errProviderTimeout = errors.New("the provider does not answer in time")
@@ -41,8 +42,8 @@ type cachedValue[T any] struct {
 	fetchDone   chan struct{}
 }
 
-// last returns the value that was fetched last, however old it is, or the zero value.
-func (f *cachedValue[T]) last() T {
+// lastValue returns the value that was fetched last, however old it is, or the zero value.
+func (f *cachedValue[T]) lastValue() T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.value
@@ -90,7 +91,7 @@ func (f *cachedValue[T]) set(value T, now time.Time) {
 }
 
 func (f *cachedValue[T]) refresh(s fetchSource[T]) {
-	value, err := fetchSafely(s.fetch)
+	value, err := fetchRecoveringPanic(s.fetch)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lastAttempt, f.err = s.now(), err
@@ -104,9 +105,9 @@ func (f *cachedValue[T]) refresh(s fetchSource[T]) {
 	f.fetchDone = nil
 }
 
-// fetchSafely calls fetch, and turns a panic caused by a provider's response into an error. A crash of this process
+// fetchRecoveringPanic calls fetch, and turns a panic caused by a provider's response into an error. A crash of this process
 // would also stop Envoy.
-func fetchSafely[T any](fetch func(context.Context) (T, error)) (value T, err error) {
+func fetchRecoveringPanic[T any](fetch func(context.Context) (T, error)) (value T, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)

@@ -25,19 +25,19 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Follow keeps the credentials up to date until ctx ends. It connects to the replicas in the same way as an Envoy with
-// the bootstrap c. Only the replica that serves that Envoy accepts the agent (see xds/agent.go), so Follow searches for
-// that replica.
+// Follow keeps the credentials up to date until ctx ends. It connects to the replicas with the addresses and
+// certificate in the bootstrap config of the agent's Envoy. Only the replica to which that Envoy is connected accepts
+// the agent (see xds/agent.go), so Follow searches for that replica.
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
-	var pauses backoff
-	names := resolver{lookup: net.DefaultResolver.LookupHost, lastIPs: map[string][]string{}}
+	var pauses reconnectBackoff
+	names := replicaResolver{lookup: net.DefaultResolver.LookupHost, lastIPs: map[string][]string{}}
 	for last := ""; ctx.Err() == nil; {
 		var lasted time.Duration
 		addresses := names.resolve(ctx, c.XDSAddresses, last)
-		l, err := findReplica(addresses, func(to string) candidateConn { return connect(ctx, c, to) })
+		l, err := findReplica(addresses, func(to string) candidateConn { return connectToReplica(ctx, c, to) })
 		if l != nil {
 			began := time.Now()
-			err = a.receive(l)
+			err = a.receiveCredentials(l)
 			last, lasted = l.address, time.Since(began)
 		}
 		pause, report := pauses.nextPause(status.Code(err), lasted)
@@ -48,53 +48,55 @@ func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 	}
 }
 
-// waitBeforeSearch pauses between two searches for the replica. The pause ends early if a request is waiting for
-// credentials.
+// waitBeforeSearch pauses between two searches for the replica that serves the agent's Envoy. The pause ends early if a
+// request is waiting for credentials.
 func (a *Agent) waitBeforeSearch(ctx context.Context, pause time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, pause)
 	defer cancel()
 	select {
 	case <-ctx.Done():
-	case <-time.After(minMissInterval):
+	case <-time.After(minUrgentRetryInterval):
 	}
 	select {
 	case <-ctx.Done():
-	case <-a.Credentials.misses():
+	case <-a.Credentials.missingCredentialsSignal():
 	}
 }
 
-// backoff chooses the pauses between the attempts to connect.
-type backoff struct {
+// reconnectBackoff chooses the pauses between the attempts to connect.
+type reconnectBackoff struct {
 	attempts int // attempts since the last long-lived stream
 	failures int // failed attempts since a replica last answered
 }
 
-// nextPause returns the pause after a search, and whether to log that the searches keep failing. Reaching the wrong
-// replica is not a failure. The next search then follows quickly, because one address may lead to any replica.
-func (b *backoff) nextPause(code codes.Code, lasted time.Duration) (pause time.Duration, report bool) {
-	const outage, fruitless = 10, 100
-	if lasted > 2*connectTimeout || code == codes.Aborted && b.failures >= outage {
-		*b = backoff{}
+// nextPause returns the pause before the next search for the replica that serves the agent's Envoy, and whether to log
+// that the searches keep failing. code is the status with which the last attempt ended, and streamDuration is how long
+// its stream lasted. Aborted means that the wrong replica answered. That is not a failure, and the next search follows
+// quickly, because the same address may lead to another replica next time.
+func (b *reconnectBackoff) nextPause(code codes.Code, streamDuration time.Duration) (pause time.Duration, shouldLog bool) {
+	const failuresInOutage, attemptsBeforeWarning = 10, 100
+	if streamDuration > 2*connectTimeout || code == codes.Aborted && b.failures >= failuresInOutage {
+		*b = reconnectBackoff{}
 	}
 	b.attempts++
 	b.failures++
 	switch code {
 	case codes.Aborted:
 		b.failures = 0
-		pause, report = min(time.Duration(b.attempts)*10*time.Millisecond, time.Second), b.attempts == fruitless
+		pause, shouldLog = min(time.Duration(b.attempts)*10*time.Millisecond, time.Second), b.attempts == attemptsBeforeWarning
 	case codes.Unimplemented: // The replica runs an earlier release, which serves no credentials.
 		pause = min(time.Duration(b.failures)*time.Second, 10*time.Second)
 	default:
-		pause, report = min(time.Duration(b.failures)*100*time.Millisecond, 2*time.Second), b.failures == outage
+		pause, shouldLog = min(time.Duration(b.failures)*100*time.Millisecond, 2*time.Second), b.failures == failuresInOutage
 	}
-	return pause/2 + rand.N(pause/2), report
+	return pause/2 + rand.N(pause/2), shouldLog
 }
 
-// receive applies the updates from a replica until the stream ends, and then closes the stream.
-func (a *Agent) receive(l *replicaStream) error {
+// receiveCredentials applies the updates from a replica until the stream ends, and then closes the stream.
+func (a *Agent) receiveCredentials(l *replicaStream) error {
 	defer l.close()
 	var received atomic.Uint64
-	go cancelIfSilent(l.stream.Context(), l.conn, a.Credentials.misses(), &received, l.close)
+	go cancelIfSilent(l.stream.Context(), l.conn, a.Credentials.missingCredentialsSignal(), &received, l.close)
 	if a.recentTraffic != nil {
 		go a.serveTrafficQueries(l.stream.Context(), l.conn)
 	}
@@ -107,21 +109,21 @@ func (a *Agent) receive(l *replicaStream) error {
 			return err
 		}
 		received.Add(1)
-		a.apply(in)
+		a.applySecretUpdates(in)
 		out = &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, ResponseNonce: in.GetNonce()}
 	}
 }
 
-// The agent sends its own probes, because it must leave an unresponsive replica as quickly as its Envoy does, and gRPC
-// allows only one keepalive ping every ten seconds.
+// The agent probes its replica with health checks instead of gRPC keepalive pings. It must leave an unresponsive
+// replica as quickly as its Envoy does, and gRPC allows only one ping every ten seconds.
 const probeInterval, probeTimeout = 5 * time.Second, 4 * time.Second
 
 // urgentProbeTimeout replaces probeTimeout while a request waits for credentials, because Envoy may already have moved
 // to another replica.
 const urgentProbeTimeout = time.Second
 
-// minMissInterval is the minimum time between two probes or searches that are triggered by missing credentials.
-const minMissInterval = 250 * time.Millisecond
+// minUrgentRetryInterval is the minimum time between two probes or searches that are triggered by missing credentials.
+const minUrgentRetryInterval = 250 * time.Millisecond
 
 // cancelIfSilent calls cancel once a replica neither answers a probe nor sends any other message. received counts the
 // replica's messages. A value on misses means that a request is waiting for credentials.
@@ -143,7 +145,7 @@ func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, misses <-chan st
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(minMissInterval):
+		case <-time.After(minUrgentRetryInterval):
 		}
 	}
 }
@@ -171,10 +173,11 @@ func probeReplica(ctx context.Context, conn *grpc.ClientConn, timeout time.Durat
 	}
 }
 
-func (a *Agent) apply(in *discoveryv3.DeltaDiscoveryResponse) {
+func (a *Agent) applySecretUpdates(in *discoveryv3.DeltaDiscoveryResponse) {
 	for _, r := range in.GetResources() {
 		var s tlsv3.Secret
-		// An unreadable secret still replaces the earlier version, so requests that need it are denied.
+		// An unreadable secret is stored as empty. It still replaces the earlier version, so requests that need it are
+		// denied.
 		if r.GetResource().UnmarshalTo(&s) != nil {
 			a.log.Error("credentials cannot be read: report this as a bug", "name", r.GetName())
 		}
@@ -185,8 +188,8 @@ func (a *Agent) apply(in *discoveryv3.DeltaDiscoveryResponse) {
 	}
 }
 
-// dial connects to a replica. It reads the pod's certificate on every call, because the certificate is renewed.
-func dial(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error) {
+// dialReplica connects to a replica. It reads the pod's certificate on every call, because the certificate is renewed.
+func dialReplica(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if c.CertFile != "" {
 		pair, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)

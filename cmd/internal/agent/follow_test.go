@@ -16,7 +16,7 @@ import (
 )
 
 func TestAgentLeavesOnlyASilentReplica(t *testing.T) {
-	const period = probeInterval + minMissInterval
+	const period = probeInterval + minUrgentRetryInterval
 	const well = 10*period + time.Second
 	for name, c := range map[string]struct {
 		misses []time.Duration // when requests begin to wait for credentials
@@ -56,7 +56,7 @@ func leaveSilentReplica(t *testing.T, well time.Duration, misses []time.Duration
 		time.AfterFunc(well, func() { silent.Store(true) })
 		began := time.Now()
 		ctx, cancel := context.WithCancel(t.Context())
-		cancelIfSilent(ctx, conn, all.misses(), new(atomic.Uint64), cancel)
+		cancelIfSilent(ctx, conn, all.missingCredentialsSignal(), new(atomic.Uint64), cancel)
 		if took := time.Since(began); took != want || ctx.Err() == nil {
 			t.Errorf("it left after %v, with %v", took, ctx.Err())
 		}
@@ -105,7 +105,7 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answer, delay := []string{"192.0.2.1", "192.0.2.2"}, time.Duration(0)
-		r := resolver{lastIPs: map[string][]string{}, lookup: func(ctx context.Context, _ string) ([]string, error) {
+		r := replicaResolver{lastIPs: map[string][]string{}, lookup: func(ctx context.Context, _ string) ([]string, error) {
 			select {
 			case <-ctx.Done():
 				return nil, ctx.Err()
@@ -123,7 +123,7 @@ func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
 		}
 		expect("192.0.2.2:1", 0)
 		answer, delay = []string{"192.0.2.1", "192.0.2.3"}, maxStreamSkew
-		expect("192.0.2.2:1", lookupTimeout)
+		expect("192.0.2.2:1", repeatLookupTimeout)
 		expect("192.0.2.3:1", maxStreamSkew)
 	})
 }

@@ -14,13 +14,15 @@ import (
 )
 
 const (
-	// The TTLs are short, because Envoy does not tell the agent when a token is signed with an unknown key.
+	// The TTLs are short, because only periodic fetches reveal a provider's new key: Envoy does not tell the agent when
+	// a token is signed with an unknown key.
 	defaultKeySetTTL = 5 * time.Second
 	longKeySetTTL    = 30 * time.Second
-	// longMaxAge is the Cache-Control max-age above which a provider is trusted to publish a key before using it. Dex
-	// sends exactly this max-age, yet signs with a new key immediately.
-	longMaxAge         = 10 * time.Minute
-	maxKeySetStaleness = 12 * time.Hour
+	// longTTLMaxAgeThreshold is a threshold for the Cache-Control max-age of a provider's key set. Above it, the
+	// provider is trusted to publish each key before signing with it, and the set gets longKeySetTTL. The threshold is
+	// exclusive, because Dex sends exactly this max-age, yet signs with a new key immediately.
+	longTTLMaxAgeThreshold = 10 * time.Minute
+	maxKeySetStaleness     = 12 * time.Hour
 
 	maxKeySets    = 10000
 	maxKeySetSize = 16 << 10 // in bytes, after jwks.Filter
@@ -32,15 +34,16 @@ type keySet struct {
 	ttl  time.Duration // age at which the keys are fetched again
 }
 
-// keySetID is the cache key of a key set. It includes the CA certificates, so that a policy never gets keys from a
-// server that only another policy trusts.
+// keySetID is the cache key of a JSON Web Key Set. It includes a hash of the CA certificates that the policy trusts, so
+// that a policy never gets a set from a server that only another policy trusts.
 type keySetID struct {
 	url    string
 	caHash [sha256.Size]byte
 }
 
-// serveKeys answers Envoy's request for a provider's JWKS. It passes on only the keys from the provider's response.
-func (p *providers) serveKeys(w http.ResponseWriter, r *http.Request) {
+// serveJWKS answers Envoy's request for a provider's JWKS. Only the keys in the provider's response are passed on to
+// Envoy.
+func (p *identityProviders) serveJWKS(w http.ResponseWriter, r *http.Request) {
 	keys, err := p.keySet(r.Context(), r.URL.Query().Get("url"), r.URL.Query().Get("ca"))
 	if err != nil {
 		w.WriteHeader(http.StatusBadGateway)
@@ -50,7 +53,7 @@ func (p *providers) serveKeys(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(keys)
 }
 
-func (p *providers) keySet(ctx context.Context, url, credentials string) ([]byte, error) {
+func (p *identityProviders) keySet(ctx context.Context, url, credentials string) ([]byte, error) {
 	var authorities []byte
 	if credentials != "" {
 		s, err := p.credentials.await(ctx, credentials)
@@ -60,7 +63,7 @@ func (p *providers) keySet(ctx context.Context, url, credentials string) ([]byte
 		authorities = s.data
 	}
 	entry := p.keySets.entry(keySetID{url, sha256.Sum256(authorities)})
-	fresh := max(entry.last().ttl, defaultKeySetTTL)
+	fresh := max(entry.lastValue().ttl, defaultKeySetTTL)
 	set, err := entry.get(ctx, fetchSource[keySet]{refreshAfter: fresh, maxAge: maxKeySetStaleness, now: p.now,
 		fetch: func(ctx context.Context) (keySet, error) {
 			set, err := p.fetchKeySet(ctx, url, authorities)
@@ -73,7 +76,7 @@ func (p *providers) keySet(ctx context.Context, url, credentials string) ([]byte
 	return set.keys, err
 }
 
-func (p *providers) fetchKeySet(ctx context.Context, url string, authorities []byte) (keySet, error) {
+func (p *identityProviders) fetchKeySet(ctx context.Context, url string, authorities []byte) (keySet, error) {
 	client, err := p.newHTTPClient(authorities)
 	if err != nil {
 		return keySet{}, err
@@ -98,7 +101,7 @@ var maxAgePattern = regexp.MustCompile(`\bmax-age=(\d+)`)
 
 func keySetTTL(header http.Header) time.Duration {
 	if match := maxAgePattern.FindStringSubmatch(header.Get("Cache-Control")); match != nil {
-		if seconds, _ := strconv.ParseFloat(match[1], 64); seconds > longMaxAge.Seconds() {
+		if seconds, _ := strconv.ParseFloat(match[1], 64); seconds > longTTLMaxAgeThreshold.Seconds() {
 			return longKeySetTTL
 		}
 	}

@@ -23,7 +23,7 @@ func TestKeysAreFetchedAgain(t *testing.T) {
 		defer server.Close()
 		first := time.Unix(1<<30, 0)
 		now := first
-		p := &providers{log: slog.New(slog.DiscardHandler), allowLoopback: true, keySets: newFetchCache[keySet](1),
+		p := &identityProviders{log: slog.New(slog.DiscardHandler), allowLoopback: true, keySets: newFetchCache[keySet](1),
 			now: func() time.Time { return now }}
 		entry := p.keySets.entry(keySetID{url: server.URL, caHash: sha256.Sum256(nil)})
 		for ; !entry.fetchedAt.After(first) && now.Sub(first) < time.Minute; now = now.Add(time.Second) {

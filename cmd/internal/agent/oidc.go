@@ -18,29 +18,29 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// oidcCheckTimeout limits how long a request waits for the provider. After 10 s, Envoy would respond with 503 itself,
-// without setting the cookies.
+// oidcCheckTimeout limits how long a request waits for the identity provider. It is below Envoy's 10 s timeout for the
+// auth check, after which Envoy would respond with 503 itself, without setting the cookies.
 const oidcCheckTimeout = 8 * time.Second
 
 // oidcRequest is a request to a host that is protected by an OpenID Connect login.
 type oidcRequest struct {
 	*request
 	login.Settings
-	client *oidcClient
-	jar    *cookieJar
-	origin string // SCHEME://HOST
-	now    int64  // in Unix milliseconds
+	client    *oidcClient
+	jar       *cookieJar
+	origin    string // SCHEME://HOST
+	nowMillis int64  // in Unix milliseconds
 }
 
-// checkLogin allows requests that have a session, and runs the authorization code flow for browsers without a session.
-func (p *providers) checkLogin(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+// checkOIDCSession allows requests that have a session, and runs the authorization code flow for browsers without a session.
+func (p *identityProviders) checkOIDCSession(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
 	v, err := p.newOIDCRequest(r)
 	if err != nil {
 		return nil, err
 	}
 	if r.metadata.GetFilterMetadata()[login.PayloadNamespace].GetFields()[v.Policy] != nil {
-		// The policy also targets the Gateway. The Gateway's check has already allowed the request and removed the
-		// policy's cookies.
+		// This is the policy's second check of the request, because the policy also targets the Gateway. The first
+		// check has already allowed the request and removed the policy's cookies.
 		return allow(&authv3.OkHttpResponse{HeadersToRemove: []string{login.ClaimsHeader}}), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, oidcCheckTimeout)
@@ -59,18 +59,18 @@ func (p *providers) checkLogin(ctx context.Context, r *request) (*authv3.CheckRe
 	case v.waitForRacingRefresh(ctx, failure.refusedSince):
 		return v.redirect(typev3.StatusCode_TemporaryRedirect, v.origin+r.GetPath()), nil
 	case !v.isNavigation():
-		return v.challenge(), nil
+		return v.unauthorizedResponse(), nil
 	}
 	return v.beginLogin(ctx, r.GetPath()), nil
 }
 
-func (p *providers) newOIDCRequest(r *request) (*oidcRequest, error) {
-	v := &oidcRequest{request: r, now: p.now().UnixMilli()}
+func (p *identityProviders) newOIDCRequest(r *request) (*oidcRequest, error) {
+	v := &oidcRequest{request: r, nowMillis: p.now().UnixMilli()}
 	err := json.Unmarshal(r.settings, &v.Settings)
 	if err != nil || r.secret == nil {
 		return nil, errors.New("the OIDC auth check is incomplete")
 	}
-	if v.client, err = parseOnce(r.secret, p.parseClient); err != nil {
+	if v.client, err = parseOnce(r.secret, p.parseOIDCClient); err != nil {
 		return nil, err
 	}
 	aead, err := chacha20poly1305.NewX(v.client.CookieKey) // XChaCha20 nonces are long enough to be random.
@@ -86,7 +86,8 @@ func (p *providers) newOIDCRequest(r *request) (*oidcRequest, error) {
 	v.origin = origin.String()
 	binding := fmt.Sprintf("%s %q %q %q %t", origin.Scheme, origin.Hostname(), v.Session.Scopes, v.Session.Claims,
 		v.Session.AccessToken)
-	// An earlier session may lack these claims only because the user info request was refused.
+	// Bind the cookies to the claims that can deny access. A session from before a claim could deny may lack that claim
+	// only because the user info request was refused, so it must not stay valid.
 	if len(v.Session.Denying) > 0 {
 		binding += fmt.Sprintf(" %q", v.Session.Denying)
 	}
@@ -123,13 +124,13 @@ func (v *oidcRequest) allowSession(s *session) (*authv3.CheckResponse, error) {
 	replace(login.ClaimsHeader, claims)
 	replace("cookie", strings.Join(v.jar.otherCookies, "; "))
 	for _, h := range v.Headers {
-		replace(h.Name, claimText(claimAt(s.Claims, h.Claim)))
+		replace(h.Name, claimHeaderValue(claimAt(s.Claims, h.Claim)))
 	}
 	if v.Session.AccessToken {
-		replace("authorization", claimText("Bearer "+s.AccessToken))
+		replace("authorization", claimHeaderValue("Bearer "+s.AccessToken))
 	}
-	if len(v.jar.setCookies) > 0 { // A cache must not serve the session cookie to other users.
-		out.ResponseHeadersToAdd = append(v.jar.setCookies, addedHeader("cache-control", "no-store"))
+	if len(v.jar.setCookieHeaders) > 0 { // A cache must not serve the session cookie to other users.
+		out.ResponseHeadersToAdd = append(v.jar.setCookieHeaders, appendHeaderOption("cache-control", "no-store"))
 	}
 	return allow(out), nil
 }

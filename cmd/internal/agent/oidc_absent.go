@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// reportAbsentClaims logs and counts a login that lacks claims that its policy reads. Otherwise, a claim that the
-// provider never sends would look like a claim that does not match. Claim values are never logged.
+// reportAbsentClaims logs and counts the claims that the policy reads but the new session lacks. Without this report,
+// an operator could not tell a claim that the provider never sends from a claim that does not match. Claim values are
+// never logged.
 func (v *oidcRequest) reportAbsentClaims(s *session) {
 	var absent []string
 	for _, path := range v.Session.Claims {

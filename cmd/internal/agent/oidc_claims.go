@@ -46,8 +46,8 @@ func replaceLargeNumbers(claim any, replace func(json.Number) any) any {
 	return claim
 }
 
-// withoutLargeNumbers replaces the large numbers in claims with nil. Earlier releases rounded large numbers, so a
-// number in one of their sessions may identify a different user.
+// withoutLargeNumbers replaces the numbers in claims that a float64 cannot represent exactly with nil. Earlier
+// Fleetgate releases rounded such numbers, so in a session that they wrote, a numeric ID may identify a different user.
 func withoutLargeNumbers(claims map[string]any) map[string]any {
 	return replaceLargeNumbers(claims, func(json.Number) any { return nil }).(map[string]any)
 }
@@ -103,9 +103,9 @@ func pickClaims(all map[string]any, paths [][]string) map[string]any {
 	return out
 }
 
-// claimText formats a claim as Envoy's JWT filter does for a header. It returns "" if the claim is not a valid header
+// claimHeaderValue formats a claim as Envoy's JWT filter does for a header. It returns "" if the claim is not a valid header
 // value.
-func claimText(claim any) string {
+func claimHeaderValue(claim any) string {
 	switch v := claim.(type) {
 	case nil:
 		return ""

@@ -18,23 +18,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// oidcClient talks to the provider of one policy.
+// oidcClient talks to the identity provider of one AccessPolicy.
 type oidcClient struct {
 	login.Client
-	providers *providers
-	http      *http.Client
-	endpoints cachedValue[*endpoints]
-	keys      cachedValue[[]jose.JSONWebKey]
+	providers       *identityProviders
+	http            *http.Client
+	discoveryCache  cachedValue[*discoveryDocument]
+	signingKeyCache cachedValue[[]jose.JSONWebKey]
 
-	refreshPausedUntil  atomic.Int64  // Unix milliseconds; until then, valid sessions start no refresh
-	pendingRevocations  atomic.Int32  // number of revocations waiting for a retry
-	warnLimiters        sync.Map      // a *rate.Sometimes per message, since anyone can cause a failed login
-	warnNoRefreshToken  sync.Once     // warns that offline_access has no effect
-	absentClaimsLimiter *rate.Limiter // limits the log lines about absent claims
+	refreshPausedUntil    atomic.Int64  // Unix milliseconds; until then, only expired sessions are refreshed
+	pendingRevocations    atomic.Int32  // number of revocations waiting for a retry
+	warnLimiters          sync.Map      // a *rate.Sometimes per warning, since anyone can cause one by failing a login
+	noRefreshTokenWarning sync.Once     // warns that offline_access has no effect
+	absentClaimsLimiter   *rate.Limiter // limits the log lines about absent claims
 }
 
-func (p *providers) parseClient(data []byte) (c *oidcClient, err error) {
-	c = &oidcClient{providers: p, absentClaimsLimiter: rate.NewLimiter(1, reportBurst)}
+func (p *identityProviders) parseOIDCClient(data []byte) (c *oidcClient, err error) {
+	c = &oidcClient{providers: p, absentClaimsLimiter: rate.NewLimiter(1, policyLogBurst)}
 	if json.Unmarshal(data, &c.Client) != nil || len(c.CookieKey) != 32 {
 		return nil, errors.New("the OIDC client's credentials are malformed")
 	}
@@ -49,8 +49,8 @@ func (c *oidcClient) warn(message string, err error) {
 	})
 }
 
-// post sends a form with the client's credentials.
-func (c *oidcClient) post(ctx context.Context, e *endpoints, to string, form url.Values) (providerResponse, error) {
+// postForm sends a form with the client's credentials.
+func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, to string, form url.Values) (providerResponse, error) {
 	if e.needsSecretInBody() {
 		form.Set("client_id", c.ID)
 		form.Set("client_secret", c.Secret)
@@ -86,8 +86,8 @@ func (t *tokenResponse) accessLifetime() time.Duration {
 }
 
 // requestTokens exchanges an authorization code or a refresh token for new tokens.
-func (c *oidcClient) requestTokens(ctx context.Context, e *endpoints, form url.Values) (*tokenResponse, error) {
-	answer, err := c.post(ctx, e, e.Token, form)
+func (c *oidcClient) requestTokens(ctx context.Context, e *discoveryDocument, form url.Values) (*tokenResponse, error) {
+	answer, err := c.postForm(ctx, e, e.Token, form)
 	if err != nil {
 		return nil, fmt.Errorf("asking for tokens: %w", err)
 	}
@@ -102,7 +102,7 @@ func (c *oidcClient) requestTokens(ctx context.Context, e *endpoints, form url.V
 }
 
 // userInfo fetches claims from the user info endpoint. Many providers leave some claims out of their ID tokens.
-func (c *oidcClient) userInfo(ctx context.Context, e *endpoints, accessToken, subject string) (map[string]any, error) {
+func (c *oidcClient) userInfo(ctx context.Context, e *discoveryDocument, accessToken, subject string) (map[string]any, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.UserInfo, nil)
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (c *oidcClient) userInfo(ctx context.Context, e *endpoints, accessToken, su
 		return nil, errors.New("the response is no user info")
 	}
 	if claims["sub"] != subject {
-		return nil, fmt.Errorf("%w: it has another subject than the ID token", errRefused)
+		return nil, fmt.Errorf("%w: it has another subject than the ID token", errLoginRefused)
 	}
 	return claims, nil
 }

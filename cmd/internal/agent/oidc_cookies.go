@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// maxCookieSize is the number of bytes of a session that one cookie holds. Browsers drop cookies of more than 4096
+	// maxSessionBytesPerCookie is the number of bytes of a session that one cookie holds. Browsers drop cookies of more than 4096
 	// bytes.
-	maxCookieSize = 3800
+	maxSessionBytesPerCookie = 3800
 	// maxLoginAttempts is the number of logins that a browser can have in progress at once, for example in several
 	// tabs.
 	maxLoginAttempts = 8
 
-	sessionCookie = "s" // followed by the index of the session's part
-	attemptCookie = "a" // followed by the OAuth state parameter
-	refusalCookie = "r"
+	sessionCookiePrefix = "s" // followed by the index of the session's part
+	attemptCookiePrefix = "a" // followed by the OAuth state parameter
+	refusalCookieName   = "r"
 )
 
 // cookieJar reads and writes the cookies of one policy during one request.
@@ -36,10 +36,10 @@ type cookieJar struct {
 	aead           cipher.AEAD
 	associatedData string // AEAD data that binds cookie values to an origin and to session settings
 
-	names        []string          // the policy's cookie names without prefix; browsers send the oldest first
-	values       map[string]string // by name
-	otherCookies []string          // the request's other cookies, as they were sent
-	setCookies   []*corev3.HeaderValueOption
+	names            []string          // the policy's cookie names without prefix; browsers send the oldest first
+	values           map[string]string // by name
+	otherCookies     []string          // the request's other cookies, as they were sent
+	setCookieHeaders []*corev3.HeaderValueOption
 }
 
 func newCookieJar(aead cipher.AEAD, policy, binding string, secure bool, headers []string) *cookieJar {
@@ -68,23 +68,23 @@ func (j *cookieJar) set(name, value string, maxAge int) {
 	cookie := http.Cookie{Name: j.prefix + name, Value: value, Path: "/", MaxAge: maxAge, Secure: j.secure,
 		HttpOnly: true, SameSite: http.SameSiteLaxMode}
 	if text := cookie.String(); text != "" {
-		j.setCookies = append(j.setCookies, addedHeader("set-cookie", text))
+		j.setCookieHeaders = append(j.setCookieHeaders, appendHeaderOption("set-cookie", text))
 	}
 }
 
-// addedHeader returns a header option that appends value and keeps the header's existing values.
-func addedHeader(name, value string) *corev3.HeaderValueOption {
+// appendHeaderOption returns a header option that appends value and keeps the header's existing values.
+func appendHeaderOption(name, value string) *corev3.HeaderValueOption {
 	return &corev3.HeaderValueOption{Header: &corev3.HeaderValue{Key: name, Value: value}}
 }
 
-func (j *cookieJar) seal(name string, value any) string {
+func (j *cookieJar) encryptValue(name string, value any) string {
 	plain, _ := json.Marshal(value) // cannot fail: value holds only JSON types
 	nonce := make([]byte, j.aead.NonceSize())
 	_, _ = rand.Read(nonce) // it never returns an error
 	return base64.RawURLEncoding.EncodeToString(j.aead.Seal(nonce, nonce, plain, []byte(name+" "+j.associatedData)))
 }
 
-func (j *cookieJar) open(name, text string, value any) bool {
+func (j *cookieJar) decryptValue(name, text string, value any) bool {
 	sealed, err := base64.RawURLEncoding.DecodeString(text)
 	size := j.aead.NonceSize()
 	if err != nil || len(sealed) < size {
@@ -94,7 +94,7 @@ func (j *cookieJar) open(name, text string, value any) bool {
 	return err == nil && decodeKeepingNumbers(plain, value) == nil
 }
 
-func sessionCookieName(i int) string { return sessionCookie + strconv.Itoa(i) }
+func sessionCookieName(i int) string { return sessionCookiePrefix + strconv.Itoa(i) }
 
 // session returns the browser's session, which may have expired, or nil. A session can span several cookies. A cookie
 // value that ends in "." continues in the next cookie.
@@ -105,24 +105,24 @@ func (j *cookieJar) session() *session {
 		part, more = strings.CutSuffix(j.values[sessionCookieName(i)], ".")
 		text.WriteString(part)
 	}
-	if s := new(session); j.open(sessionCookie, text.String(), s) {
+	if s := new(session); j.decryptValue(sessionCookiePrefix, text.String(), s) {
 		return s
 	}
 	return nil
 }
 
 func (j *cookieJar) setSession(s *session) {
-	text, i := j.seal(sessionCookie, s), 0
-	for ; len(text) > maxCookieSize; i, text = i+1, text[maxCookieSize:] {
-		j.set(sessionCookieName(i), text[:maxCookieSize]+".", 0)
+	text, i := j.encryptValue(sessionCookiePrefix, s), 0
+	for ; len(text) > maxSessionBytesPerCookie; i, text = i+1, text[maxSessionBytesPerCookie:] {
+		j.set(sessionCookieName(i), text[:maxSessionBytesPerCookie]+".", 0)
 	}
 	j.set(sessionCookieName(i), text, 0)
-	j.deleteSession(i + 1)
+	j.deleteSessionParts(i + 1)
 }
 
-// deleteSession deletes the session cookies whose index is from or higher.
-func (j *cookieJar) deleteSession(from int) {
-	for i := from; i <= 2*maxSessionSize/maxCookieSize; i++ {
+// deleteSessionParts deletes the cookies that hold the parts of a session, starting at the given part index.
+func (j *cookieJar) deleteSessionParts(from int) {
+	for i := from; i <= 2*maxSessionSize/maxSessionBytesPerCookie; i++ {
 		if _, ok := j.values[sessionCookieName(i)]; ok {
 			j.set(sessionCookieName(i), "", -1)
 		}
@@ -131,7 +131,7 @@ func (j *cookieJar) deleteSession(from int) {
 
 // addAttempt stores a new login attempt, and deletes the oldest attempts if there are too many.
 func (j *cookieJar) addAttempt(state string, a loginAttempt) {
-	old := slices.DeleteFunc(slices.Clone(j.names), func(n string) bool { return !strings.HasPrefix(n, attemptCookie) })
+	old := slices.DeleteFunc(slices.Clone(j.names), func(n string) bool { return !strings.HasPrefix(n, attemptCookiePrefix) })
 	for _, name := range old[:min(max(len(old)+1-maxLoginAttempts, 0), maxLoginAttempts)] {
 		j.set(name, "", -1)
 	}
@@ -141,13 +141,13 @@ func (j *cookieJar) addAttempt(state string, a loginAttempt) {
 // setAttempt stores a login attempt. It overrides an earlier deletion by takeAttempt, since browsers apply Set-Cookie
 // headers in order.
 func (j *cookieJar) setAttempt(state string, a loginAttempt) {
-	j.set(attemptCookie+state, j.seal(attemptCookie+state, a), int(attemptLifetime.Seconds()))
+	j.set(attemptCookiePrefix+state, j.encryptValue(attemptCookiePrefix+state, a), int(loginAttemptLifetime.Seconds()))
 }
 
 // takeAttempt returns and deletes the login attempt that this browser started with the given state.
 func (j *cookieJar) takeAttempt(state string) (a loginAttempt, ok bool) {
-	name := attemptCookie + state
-	ok = j.open(name, j.values[name], &a)
+	name := attemptCookiePrefix + state
+	ok = j.decryptValue(name, j.values[name], &a)
 	if ok {
 		j.set(name, "", -1)
 	}
@@ -156,11 +156,11 @@ func (j *cookieJar) takeAttempt(state string) (a loginAttempt, ok bool) {
 
 // setRefusedSince stores the time at which the provider first refused to refresh a session.
 func (j *cookieJar) setRefusedSince(sessionID string, since int64) {
-	j.set(refusalCookie, j.seal(refusalCookie+sessionID, since), int(attemptLifetime.Seconds()))
+	j.set(refusalCookieName, j.encryptValue(refusalCookieName+sessionID, since), int(loginAttemptLifetime.Seconds()))
 }
 
 // refusedSince returns the time that setRefusedSince stored for a session, or 0.
 func (j *cookieJar) refusedSince(sessionID string) (since int64) {
-	j.open(refusalCookie+sessionID, j.values[refusalCookie], &since)
+	j.decryptValue(refusalCookieName+sessionID, j.values[refusalCookieName], &since)
 	return since
 }

@@ -10,25 +10,25 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 )
 
-// maxLogoutHintSize is the size of the largest ID token that a session keeps for logout, unless the provider requires
-// the token. A larger token would bloat the cookies of every request, and the logout URL.
+// maxLogoutHintSize is the size of the largest ID token that a session keeps for logout. A larger token would bloat the
+// cookies of every request, and the logout URL. The limit does not apply if the provider requires the token for logout.
 const maxLogoutHintSize = 2 << 10
 
-// These patterns identify providers that deviate from the specifications. Okta can use any host, but its paths are
-// fixed.
+// These patterns identify providers that deviate from the specifications. Okta is identified by the path of its logout
+// URL, because its issuer can have any host.
 var (
-	googleIssuer  = regexp.MustCompile(`^https://accounts\.google\.com$`)
-	cognitoIssuer = regexp.MustCompile(`^https://[a-z-]*cognito-idp\.[a-z0-9-]+\.amazonaws\.com/`)
-	oktaLogoutURL = regexp.MustCompile(`^https://[^/]+/oauth2/([^/]+/)?v1/logout$`)
+	googleIssuerPattern  = regexp.MustCompile(`^https://accounts\.google\.com$`)
+	cognitoIssuerPattern = regexp.MustCompile(`^https://[a-z-]*cognito-idp\.[a-z0-9-]+\.amazonaws\.com/`)
+	oktaLogoutURLPattern = regexp.MustCompile(`^https://[^/]+/oauth2/([^/]+/)?v1/logout$`)
 )
 
 // scopeParameters returns the authorization request parameters that ask for the given scopes.
 //
 // Google rejects offline_access. It issues a refresh token for access_type=offline, and only when the user consents.
 // Other providers are not sent prompt=consent, which would make them prompt at every login.
-func (e *endpoints) scopeParameters(scopes []string) url.Values {
+func (e *discoveryDocument) scopeParameters(scopes []string) url.Values {
 	query := url.Values{}
-	if i := slices.Index(scopes, oidc.ScopeOfflineAccess); i >= 0 && googleIssuer.MatchString(e.Issuer) {
+	if i := slices.Index(scopes, oidc.ScopeOfflineAccess); i >= 0 && googleIssuerPattern.MatchString(e.Issuer) {
 		scopes = slices.Concat(scopes[:i], scopes[i+1:])
 		query = url.Values{"access_type": {"offline"}, "prompt": {"consent"}}
 	}
@@ -37,9 +37,9 @@ func (e *endpoints) scopeParameters(scopes []string) url.Values {
 }
 
 // logoutHint returns the ID token if the session should keep it as the id_token_hint for logout, and "" otherwise.
-func (e *endpoints) logoutHint(token string) string {
-	tooLarge := len(token) > maxLogoutHintSize && !oktaLogoutURL.MatchString(e.EndSession)
-	if tooLarge || e.EndSession == "" || cognitoIssuer.MatchString(e.Issuer) {
+func (e *discoveryDocument) logoutHint(token string) string {
+	tooLarge := len(token) > maxLogoutHintSize && !oktaLogoutURLPattern.MatchString(e.EndSession)
+	if tooLarge || e.EndSession == "" || cognitoIssuerPattern.MatchString(e.Issuer) {
 		return ""
 	}
 	return token
@@ -48,9 +48,9 @@ func (e *endpoints) logoutHint(token string) string {
 // logoutParameters returns the query for OpenID Connect RP-Initiated Logout 1.0. It returns nil if the provider has no
 // logout endpoint or would respond with an error. Okta requires the ID token. Cognito requires a redirect URL, in the
 // nonstandard parameter logout_uri.
-func (e *endpoints) logoutParameters(client, token, after string) url.Values {
-	cognito := cognitoIssuer.MatchString(e.Issuer)
-	if e.EndSession == "" || cognito && after == "" || oktaLogoutURL.MatchString(e.EndSession) && token == "" {
+func (e *discoveryDocument) logoutParameters(client, token, after string) url.Values {
+	cognito := cognitoIssuerPattern.MatchString(e.Issuer)
+	if e.EndSession == "" || cognito && after == "" || oktaLogoutURLPattern.MatchString(e.EndSession) && token == "" {
 		return nil
 	}
 	if cognito {
@@ -66,8 +66,8 @@ func (e *endpoints) logoutParameters(client, token, after string) url.Values {
 	return query
 }
 
-// withParameters adds parameters to an endpoint URL, which may already have a query.
-func withParameters(endpoint string, more url.Values) string {
+// withQueryParameters adds parameters to an endpoint URL, which may already have a query.
+func withQueryParameters(endpoint string, more url.Values) string {
 	u, _ := url.Parse(endpoint) // cannot fail: fetchEndpoints has already parsed it
 	query := u.Query()
 	maps.Copy(query, more)

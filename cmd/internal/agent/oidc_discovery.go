@@ -20,8 +20,8 @@ const (
 	maxDiscoveryStaleness = 12 * time.Hour
 )
 
-// endpoints is a provider's discovery document.
-type endpoints struct {
+// discoveryDocument is a provider's discovery document.
+type discoveryDocument struct {
 	Issuer        string   `json:"issuer"`
 	Authorization string   `json:"authorization_endpoint"`
 	Token         string   `json:"token_endpoint"`
@@ -32,10 +32,10 @@ type endpoints struct {
 	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 }
 
-func (c *oidcClient) discover(ctx context.Context) (*endpoints, error) {
-	return c.endpoints.get(ctx, fetchSource[*endpoints]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
+func (c *oidcClient) discover(ctx context.Context) (*discoveryDocument, error) {
+	return c.discoveryCache.get(ctx, fetchSource[*discoveryDocument]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
 		now: c.providers.now,
-		fetch: func(ctx context.Context) (*endpoints, error) {
+		fetch: func(ctx context.Context) (*discoveryDocument, error) {
 			e, err := c.fetchEndpoints(ctx)
 			if err != nil {
 				c.warn("the provider cannot be discovered: check issuer of the AccessPolicy", err)
@@ -44,19 +44,20 @@ func (c *oidcClient) discover(ctx context.Context) (*endpoints, error) {
 		}})
 }
 
-func (c *oidcClient) fetchEndpoints(ctx context.Context) (*endpoints, error) {
+func (c *oidcClient) fetchEndpoints(ctx context.Context) (*discoveryDocument, error) {
 	answer, err := getDocument(ctx, c.http, strings.TrimSuffix(c.Issuer, "/")+"/.well-known/openid-configuration")
 	if err != nil {
 		return nil, err
 	}
-	e := &endpoints{}
+	e := &discoveryDocument{}
 	if json.Unmarshal(answer.body, e) != nil || e.Token == "" || e.Keys == "" {
 		return nil, errors.New("the response is no discovery document")
 	}
 	if !c.isIssuer(e.Issuer) {
 		return nil, fmt.Errorf("the provider calls itself %.200q", e.Issuer)
 	}
-	// Only browsers request these two endpoints, so providerTransport never checks them.
+	// providerTransport checks the URLs that the agent requests. Only browsers request these two endpoints, so they are
+	// checked here.
 	for _, text := range []string{e.Authorization, cmp.Or(e.EndSession, c.Issuer)} {
 		if u, err := url.Parse(text); err != nil || login.CheckURL(u, c.providers.allowLoopback) != nil {
 			return nil, fmt.Errorf("the endpoint %q is no https URL of a provider", text)
@@ -71,8 +72,8 @@ func (c *oidcClient) isIssuer(name string) bool {
 	return strings.TrimSuffix(name, "/") == strings.TrimSuffix(c.Issuer, "/")
 }
 
-// needsSecretInBody reports whether the provider does not support client_secret_basic, which is the default method of
-// client authentication.
-func (e *endpoints) needsSecretInBody() bool {
+// needsSecretInBody reports whether the client secret must be sent in the request body, because the provider does not
+// support the default method, client_secret_basic.
+func (e *discoveryDocument) needsSecretInBody() bool {
 	return len(e.AuthMethods) > 0 && !slices.Contains(e.AuthMethods, "client_secret_basic")
 }

@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	// defaultLifetime is the session lifetime if a refresh response states no expiry.
-	defaultLifetime = time.Hour
-	// refreshTimeout ends a refresh while the client's request is still waiting, so that the response can carry the new
-	// refresh token.
+	// defaultRefreshedSessionLifetime is the session lifetime if a refresh response states no expiry.
+	defaultRefreshedSessionLifetime = time.Hour
+	// refreshTimeout ends a refresh before the browser's request times out, so that the response to the browser can
+	// still carry the new refresh token in its cookies.
 	refreshTimeout = oidcCheckTimeout - time.Second
 )
 
-// prefetchMetadata fetches the discovery document and the signing keys. Both are needed to verify tokens, so they are
-// fetched before an authorization code or a refresh token is used up.
-func (c *oidcClient) prefetchMetadata(ctx context.Context) (*endpoints, error) {
+// prefetchMetadata fetches the discovery document and the signing keys, which are needed to verify tokens. Callers
+// fetch both first, so that a failed fetch does not waste a single-use authorization code or refresh token.
+func (c *oidcClient) prefetchMetadata(ctx context.Context) (*discoveryDocument, error) {
 	e, err := c.discover(ctx)
 	if err == nil {
 		_, err = c.signingKeys(ctx, e)
@@ -52,10 +52,10 @@ func (c *oidcClient) redeemCode(ctx context.Context, want login.Contents, a logi
 		return nil, err
 	}
 	if id == nil || id.Nonce != a.Nonce || id.Subject == "" {
-		return nil, fmt.Errorf("%w: there is no ID token with a subject and the nonce of this login", errRefused)
+		return nil, fmt.Errorf("%w: there is no ID token with a subject and the nonce of this login", errLoginRefused)
 	}
 	if t.Refresh == "" && slices.Contains(want.Scopes, oidc.ScopeOfflineAccess) {
-		c.warnNoRefreshToken.Do(func() {
+		c.noRefreshTokenWarning.Do(func() {
 			c.providers.log.Warn("offline_access has brought no refresh token, so sessions end with their first ID "+
 				"token: allow refresh tokens for the client at the provider", "issuer", c.Issuer, "client", c.ID)
 		})
@@ -73,8 +73,8 @@ func (c *oidcClient) refresh(ctx context.Context, want login.Contents, old *sess
 	if err != nil {
 		return nil, err
 	}
-	// The token response may hold the only valid refresh token, so this request gets the longer timeout. If the
-	// response is lost, an immediate retry falls within the provider's grace period.
+	// The token response may hold the only valid refresh token, so this request uses ctx rather than shortCtx. If the
+	// response is lost, retry at once, while the provider's grace period for the old refresh token lasts.
 	form := url.Values{"grant_type": {"refresh_token"}, "refresh_token": {old.RefreshToken}}
 	t, err := c.requestTokens(ctx, e, form)
 	if errors.Is(err, errNoResponse) && ctx.Err() == nil {
@@ -91,7 +91,7 @@ func (c *oidcClient) refresh(ctx context.Context, want login.Contents, old *sess
 	case err != nil:
 		return nil, err
 	case id != nil && id.Subject != old.Subject:
-		return nil, fmt.Errorf("%w: the new ID token has another subject", errRefused)
+		return nil, fmt.Errorf("%w: the new ID token has another subject", errLoginRefused)
 	}
 	next, err := c.nextSession(shortCtx, e, want, old, t, id)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *session) withTokens(t *tokenResponse) *session {
 }
 
 // nextSession builds a session from a token response. id is nil if the response to a refresh has no ID token.
-func (c *oidcClient) nextSession(ctx context.Context, e *endpoints, want login.Contents, old *session, t *tokenResponse,
+func (c *oidcClient) nextSession(ctx context.Context, e *discoveryDocument, want login.Contents, old *session, t *tokenResponse,
 	id *oidc.IDToken) (*session, error) {
 	s := &session{ID: rand.Text(), Subject: old.Subject, Login: old.loginTime(), Landing: old.Landing,
 		RefreshToken: t.Refresh, IDToken: cmp.Or(e.logoutHint(t.ID), e.logoutHint(old.IDToken))}
@@ -149,7 +149,7 @@ func (c *oidcClient) nextSession(ctx context.Context, e *endpoints, want login.C
 		}
 	}
 	if id == nil {
-		s.inheritClaims(old, now)
+		s.inheritIDTokenClaims(old, now)
 	}
 	if s.Expiry <= now { // Another refresh cannot extend the session.
 		s.RefreshToken = ""
@@ -157,11 +157,12 @@ func (c *oidcClient) nextSession(ctx context.Context, e *endpoints, want login.C
 	return s, s.checkSize()
 }
 
-// fetchMissingClaims returns the user info if the policy reads a claim that the ID token lacks.
+// fetchMissingClaims fetches the user info if the policy reads a claim that the ID token lacks.
 //
-// Some providers always refuse the request, as Entra ID does for an access token issued for another API. The ID token
-// then suffices, unless the session already has claims from the user info, or a missing claim could deny access.
-func (c *oidcClient) fetchMissingClaims(ctx context.Context, e *endpoints, want login.Contents, old *session,
+// Some providers always refuse the user info request, as Entra ID does for an access token issued for another API. Such
+// a refusal is an error only if the old session has claims from the user info, or if a rule could deny access based on
+// a missing claim.
+func (c *oidcClient) fetchMissingClaims(ctx context.Context, e *discoveryDocument, want login.Contents, old *session,
 	t *tokenResponse, signed map[string]any) (map[string]any, error) {
 	isMissing := func(path []string) bool { return claimAt(signed, path) == nil }
 	if e.UserInfo == "" || !slices.ContainsFunc(want.Claims, isMissing) {
@@ -178,9 +179,9 @@ func (c *oidcClient) fetchMissingClaims(ctx context.Context, e *endpoints, want 
 	return map[string]any{}, nil
 }
 
-// inheritClaims is for a session that was refreshed without an ID token. It copies the claims that came only from the
+// inheritIDTokenClaims is for a session that was refreshed without an ID token. It copies the claims that came only from the
 // previous ID token. If it copies any, the session expires no later than that token.
-func (s *session) inheritClaims(old *session, now int64) {
+func (s *session) inheritIDTokenClaims(old *session, now int64) {
 	for name, value := range old.Claims {
 		if s.Claims[name] == nil && !slices.Contains(old.FromUserInfo, name) {
 			s.Claims[name] = value
@@ -200,7 +201,7 @@ func (s *session) lifetime(t *tokenResponse, id *oidc.IDToken) time.Duration {
 		spans = append(spans, d)
 	}
 	if len(spans) == 0 {
-		return defaultLifetime
+		return defaultRefreshedSessionLifetime
 	}
 	return min(slices.Min(spans), maxSessionValidity)
 }

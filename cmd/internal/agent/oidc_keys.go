@@ -16,13 +16,13 @@ var signatureAlgorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose
 	jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA}
 
 // signingKeys returns the provider's signing keys, from the cache if possible.
-func (c *oidcClient) signingKeys(ctx context.Context, e *endpoints) ([]jose.JSONWebKey, error) {
-	return c.keys.get(ctx, fetchSource[[]jose.JSONWebKey]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
+func (c *oidcClient) signingKeys(ctx context.Context, e *discoveryDocument) ([]jose.JSONWebKey, error) {
+	return c.signingKeyCache.get(ctx, fetchSource[[]jose.JSONWebKey]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
 		now:   c.providers.now,
 		fetch: func(ctx context.Context) ([]jose.JSONWebKey, error) { return c.fetchSigningKeys(ctx, e) }})
 }
 
-func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *endpoints) (keys []jose.JSONWebKey, _ error) {
+func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *discoveryDocument) (keys []jose.JSONWebKey, _ error) {
 	answer, err := getDocument(ctx, c.http, e.Keys)
 	if err != nil {
 		return nil, fmt.Errorf("fetching the keys: %w", err)
@@ -40,12 +40,13 @@ func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *endpoints) (keys [
 	return keys, nil
 }
 
-// verifySignature verifies a signed token and returns its payload. If no key matches, it fetches the keys again (OpenID
-// Connect Core, 10.1.1). The token comes directly from the provider, so a client cannot trigger that fetch.
-func (c *oidcClient) verifySignature(ctx context.Context, e *endpoints, token string) ([]byte, error) {
+// verifySignature verifies a signed token and returns its payload. If no cached key verifies it, it fetches the keys
+// again (OpenID Connect Core, 10.1.1). The token comes directly from the provider, so an attacker cannot trigger that
+// fetch with a forged token.
+func (c *oidcClient) verifySignature(ctx context.Context, e *discoveryDocument, token string) ([]byte, error) {
 	signed, err := jose.ParseSignedCompact(token, signatureAlgorithms)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errRefused, err)
+		return nil, fmt.Errorf("%w: %w", errLoginRefused, err)
 	}
 	id := signed.Signatures[0].Header.KeyID
 	isNamed := func(key jose.JSONWebKey) bool { return id == "" || key.KeyID == id }
@@ -61,24 +62,24 @@ func (c *oidcClient) verifySignature(ctx context.Context, e *endpoints, token st
 		}
 		switch {
 		case fresh && slices.ContainsFunc(keys, isNamed):
-			return nil, fmt.Errorf("%w: the signature is wrong", errRefused)
+			return nil, fmt.Errorf("%w: the signature is wrong", errLoginRefused)
 		case fresh:
 			return nil, fmt.Errorf("the provider has not published the key %.80q yet", id)
 		}
 		if keys, err = c.fetchSigningKeys(ctx, e); err == nil {
-			c.keys.set(keys, c.providers.now())
+			c.signingKeyCache.set(keys, c.providers.now())
 		}
 	}
 	return nil, err
 }
 
 // verifyIDToken verifies and parses an ID token. It returns nil if token is empty.
-func (c *oidcClient) verifyIDToken(ctx context.Context, e *endpoints, token string) (*oidc.IDToken, error) {
+func (c *oidcClient) verifyIDToken(ctx context.Context, e *discoveryDocument, token string) (*oidc.IDToken, error) {
 	if token == "" {
 		return nil, nil
 	}
-	// The oidc library would report a failed key fetch like an invalid signature, so the signature is verified here and
-	// the library gets the verified payload.
+	// The oidc library's error would not distinguish a failed key fetch from an invalid signature. So the signature is
+	// verified here, and the library gets the verified payload.
 	payload, err := c.verifySignature(ctx, e, token)
 	if err != nil {
 		return nil, fmt.Errorf("checking the ID token: %w", err)
@@ -89,7 +90,7 @@ func (c *oidcClient) verifyIDToken(ctx context.Context, e *endpoints, token stri
 	}
 	id, err := oidc.NewVerifier(e.Issuer, verifiedPayload(payload), config).Verify(ctx, token)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errRefused, err)
+		return nil, fmt.Errorf("%w: %w", errLoginRefused, err)
 	}
 	return id, nil
 }

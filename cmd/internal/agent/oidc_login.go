@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// attemptLifetime is how long a user has to log in at the provider.
-	attemptLifetime = 15 * time.Minute
+	// loginAttemptLifetime is how long a user has to log in at the provider.
+	loginAttemptLifetime = 15 * time.Minute
 	// maxReturnPathLen limits the path that a browser returns to after login. The path must fit in a cookie.
 	maxReturnPathLen = 2000
-	// maxLandingPathLen limits the return path that a session stores.
+	// maxLandingPathLen limits session.Landing, the path that the browser returned to after login.
 	maxLandingPathLen = 200
-	// returnParameter is the query parameter that makes the callback URL start a login. Its value is the return path.
-	returnParameter = "return"
+	// returnPathParameter is the query parameter that makes the callback URL start a login. Its value is the path to
+	// return to after the login.
+	returnPathParameter = "return"
 )
 
 // loginAttempt is the state of a login in progress. The browser stores it in a cookie.
@@ -35,8 +36,8 @@ type loginAttempt struct {
 	Failed bool `json:"failed,omitempty"`
 }
 
-// landingPath returns the return path to store in the session. If the path is too long, it drops the query. If the path
-// is still too long, it returns "".
+// landingPath returns the path and query that the browser returns to after login, for storing in the session. If they
+// exceed maxLandingPathLen, it drops the query. If the path alone is too long, it returns "".
 func (a loginAttempt) landingPath() string {
 	path := string(a.Return)
 	if len(path) > maxLandingPathLen {
@@ -48,11 +49,11 @@ func (a loginAttempt) landingPath() string {
 	return path
 }
 
-// returnPath returns path if a login can redirect back to it, and "/" otherwise.
-func (v *oidcRequest) returnPath(path string) string {
+// safeReturnPath returns path if a login can redirect back to it, and "/" otherwise.
+func (v *oidcRequest) safeReturnPath(path string) string {
 	bare, _, _ := strings.Cut(path, "?")
 	if !strings.HasPrefix(path, "/") || len(path) > maxReturnPathLen || bare == v.CallbackPath ||
-		claimText(path) == "" {
+		claimHeaderValue(path) == "" {
 		return "/"
 	}
 	return path
@@ -65,7 +66,7 @@ func (v *oidcRequest) beginLogin(ctx context.Context, path string) *authv3.Check
 		return v.loginPageResponse(typev3.StatusCode_ServiceUnavailable, providerUnavailableText, path)
 	}
 	state, a := rand.Text(), loginAttempt{Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
-		Return: []byte(v.returnPath(path)), Expiry: v.now + attemptLifetime.Milliseconds()}
+		Return: []byte(v.safeReturnPath(path)), Expiry: v.nowMillis + loginAttemptLifetime.Milliseconds()}
 	v.jar.addAttempt(state, a)
 	query := e.scopeParameters(v.Session.Scopes)
 	query.Set("response_type", "code")
@@ -75,18 +76,18 @@ func (v *oidcRequest) beginLogin(ctx context.Context, path string) *authv3.Check
 	query.Set("nonce", a.Nonce)
 	query.Set("code_challenge", oauth2.S256ChallengeFromVerifier(a.Verifier))
 	query.Set("code_challenge_method", "S256")
-	return v.redirect(typev3.StatusCode_Found, withParameters(e.Authorization, query))
+	return v.redirect(typev3.StatusCode_Found, withQueryParameters(e.Authorization, query))
 }
 
-// handleCallback answers a request for the redirect URI.
+// handleCallback answers a request for the OAuth redirect URI, to which the provider sends the browser after a login.
 func (v *oidcRequest) handleCallback(ctx context.Context, rawQuery string) *authv3.CheckResponse {
 	query, _ := url.ParseQuery(rawQuery)
-	if query.Has(returnParameter) && !query.Has("state") {
-		return v.beginLogin(ctx, strings.ToValidUTF8(query.Get(returnParameter), ""))
+	if query.Has(returnPathParameter) && !query.Has("state") {
+		return v.beginLogin(ctx, strings.ToValidUTF8(query.Get(returnPathParameter), ""))
 	}
 	a, ok := v.jar.takeAttempt(query.Get("state"))
 	switch {
-	case !ok || v.now >= a.Expiry:
+	case !ok || v.nowMillis >= a.Expiry:
 		if s, _ := v.currentSession(ctx); s != nil { // The user may have pressed the back button.
 			return v.redirectToPath(cmp.Or(s.Landing, "/"))
 		}

@@ -16,8 +16,8 @@ const (
 	maxPendingRevocations = 256
 )
 
-// revocationDelays are the delays between retries of a revocation while the provider is unavailable.
-var revocationDelays = []time.Duration{10 * time.Second, time.Minute, 10 * time.Minute, time.Hour}
+// revocationRetryDelays are the delays between retries of a revocation while the provider is unavailable.
+var revocationRetryDelays = []time.Duration{10 * time.Second, time.Minute, 10 * time.Minute, time.Hour}
 
 // logout deletes the session, and redirects the browser to the provider to end the provider's session too.
 func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
@@ -28,16 +28,16 @@ func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
 		s = v.client.providers.refreshes.newestSession(v.Policy, held)
 		v.client.providers.refreshes.forget(v.Policy, held)
 	}
-	v.jar.deleteSession(0)
+	v.jar.deleteSessionParts(0)
 	if s.RefreshToken != "" {
-		v.client.revoke(ctx, s.RefreshToken, revocationDelays)
+		v.client.revokeRefreshToken(ctx, s.RefreshToken, revocationRetryDelays)
 	}
 	if v.AfterLogoutPath != "" {
 		after = v.origin + v.AfterLogoutPath
 	}
 	if e, err := v.client.discover(ctx); err == nil {
 		if query := e.logoutParameters(v.client.ID, s.IDToken, after); query != nil {
-			return v.redirect(typev3.StatusCode_Found, withParameters(e.EndSession, query))
+			return v.redirect(typev3.StatusCode_Found, withQueryParameters(e.EndSession, query))
 		}
 	}
 	if after != "" {
@@ -46,12 +46,12 @@ func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
 	return v.textResponse(typev3.StatusCode_OK, "You are logged out here, but perhaps not at the identity provider.")
 }
 
-// revoke invalidates a refresh token (RFC 7009), so that a copied cookie cannot be refreshed after logout. While the
+// revokeRefreshToken invalidates a refresh token (RFC 7009), so that a copied cookie cannot be refreshed after logout. While the
 // provider is unavailable, revoke retries in the background after each of the delays.
-func (c *oidcClient) revoke(ctx context.Context, token string, delays []time.Duration) {
+func (c *oidcClient) revokeRefreshToken(ctx context.Context, token string, delays []time.Duration) {
 	e, err := c.discover(ctx)
 	if err == nil && e.Revocation != "" {
-		_, err = c.post(ctx, e, e.Revocation, url.Values{"token": {token}, "token_type_hint": {"refresh_token"}})
+		_, err = c.postForm(ctx, e, e.Revocation, url.Values{"token": {token}, "token_type_hint": {"refresh_token"}})
 	}
 	if err != nil {
 		c.warn("a refresh token cannot be revoked", err)
@@ -65,8 +65,8 @@ func (c *oidcClient) revoke(ctx context.Context, token string, delays []time.Dur
 	}
 	time.AfterFunc(delays[0], func() {
 		c.pendingRevocations.Add(-1)
-		_, _ = fetchSafely(func(ctx context.Context) (any, error) {
-			c.revoke(ctx, token, delays[1:])
+		_, _ = fetchRecoveringPanic(func(ctx context.Context) (any, error) {
+			c.revokeRefreshToken(ctx, token, delays[1:])
 			return nil, nil
 		})
 	})

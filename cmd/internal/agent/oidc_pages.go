@@ -12,7 +12,7 @@ import (
 
 const providerUnavailableText = "The identity provider cannot be reached. Try again later."
 
-const loginPage = `<!DOCTYPE html>
+const loginPageFormat = `<!DOCTYPE html>
 <html lang="en">
 <meta name="viewport" content="width=device-width">
 <title>Login</title>
@@ -23,30 +23,33 @@ const loginPage = `<!DOCTYPE html>
 
 // textResponse makes Envoy respond with plain text and the pending Set-Cookie headers.
 func (v *oidcRequest) textResponse(code typev3.StatusCode, text string) *authv3.CheckResponse {
-	out := deny(code, append(v.jar.setCookies, overwriteHeader("cache-control", "no-store"))...)
+	out := deny(code, append(v.jar.setCookieHeaders, overwriteHeader("cache-control", "no-store"))...)
 	out.GetDeniedResponse().Body = text + "\n"
 	return out
 }
 
-// loginPageResponse is like textResponse, but gives a browser a link that starts a login and returns to path. The link
-// also works if a service worker hides that the request is a navigation, or if the provider fails to refresh the
-// session.
+// loginPageResponse is like textResponse, but gives a browser a link that starts a login and then returns to path. The
+// link lets the user log in when there is no automatic redirect: if a service worker makes a navigation look like a
+// script's request, or if the provider fails to refresh the session.
 func (v *oidcRequest) loginPageResponse(code typev3.StatusCode, text, path string) *authv3.CheckResponse {
 	out := v.textResponse(code, text)
 	if v.acceptsHTML() {
-		link := v.origin + v.CallbackPath + "?" + url.Values{returnParameter: {v.returnPath(path)}}.Encode()
+		link := v.origin + v.CallbackPath + "?" + url.Values{returnPathParameter: {v.safeReturnPath(path)}}.Encode()
 		page := out.GetDeniedResponse()
-		page.Body = fmt.Sprintf(loginPage, html.EscapeString(text), html.EscapeString(link))
+		page.Body = fmt.Sprintf(loginPageFormat, html.EscapeString(text), html.EscapeString(link))
 		page.Headers = append(page.Headers, overwriteHeader("content-type", "text/html; charset=utf-8"),
 			overwriteHeader("content-security-policy", "default-src 'none'"))
 	}
 	return out
 }
 
-// challenge responds with 401 and lists the other authentication methods in WWW-Authenticate. The methods share one
-// header line: registry clients read only the first scheme of each line, and would prefer Bearer to a password.
-// Browsers are not offered Basic, because they would show a password dialog.
-func (v *oidcRequest) challenge() *authv3.CheckResponse {
+// unauthorizedResponse responds with 401 and lists the policy's authentication methods other than OIDC in
+// WWW-Authenticate.
+//
+// All methods go on one header line, Basic first. Container registry clients read only the first scheme of each line,
+// and would choose Bearer over Basic if they saw both. Browsers are not offered Basic, because they would show a
+// password dialog.
+func (v *oidcRequest) unauthorizedResponse() *authv3.CheckResponse {
 	out := v.loginPageResponse(typev3.StatusCode_Unauthorized, "Log in with a browser first.", v.GetPath())
 	value := v.Challenge
 	if v.PasswordChallenge != "" && !v.isBrowser() {
@@ -66,7 +69,7 @@ func (v *oidcRequest) isBrowser() bool {
 }
 
 func (v *oidcRequest) redirect(code typev3.StatusCode, to string) *authv3.CheckResponse {
-	return deny(code, append(v.jar.setCookies, overwriteHeader("cache-control", "no-store"),
+	return deny(code, append(v.jar.setCookieHeaders, overwriteHeader("cache-control", "no-store"),
 		overwriteHeader("location", to))...)
 }
 

@@ -14,18 +14,21 @@ import (
 )
 
 const (
-	// slowRefreshPause is how long valid sessions start no refresh after a slow refresh has failed.
+	// slowRefreshPause is how long only expired sessions are refreshed after a refresh was slow and then failed. This
+	// keeps an unresponsive provider from delaying requests whose sessions are still valid.
 	slowRefreshPause = 30 * time.Second
-	// refreshRaceDelay is how long a request waits for another proxy to send the refreshed session to the browser.
+	// refreshRaceDelay is how long a request waits after the provider has refused its refresh token. Another proxy may
+	// have just used that token, and needs time to send the refreshed session to the browser.
 	refreshRaceDelay = time.Second
-	// refreshRaceWindow is how long after a refused refresh requests still wait for another proxy.
+	// refreshRaceWindow is the period, starting when the provider first refuses a refresh token, in which requests with
+	// that token are delayed by refreshRaceDelay and then retried.
 	refreshRaceWindow = 3 * time.Second
 )
 
 // cookieSession returns the session in the request's cookies, which may have expired, or nil.
 func (v *oidcRequest) cookieSession() *session {
 	s := v.jar.session()
-	if s != nil && s.ID == "" { // An earlier release wrote this session.
+	if s != nil && s.ID == "" { // An earlier Fleetgate release wrote this session, without an ID.
 		text := fmt.Appendf(nil, "%x %q %q %d", v.client.CookieKey, v.jar.associatedData, s.RefreshToken, s.Expiry)
 		id := sha256.Sum256(text)
 		s.ID, s.Claims = base64.RawURLEncoding.EncodeToString(id[:16]), withoutLargeNumbers(s.Claims)
@@ -44,7 +47,7 @@ func (v *oidcRequest) currentSession(ctx context.Context) (*session, refreshResu
 		return nil, refreshResult{}
 	}
 	end := held.loginTime() + cmp.Or(time.Duration(v.Seconds)*time.Second, login.DefaultLifetime).Milliseconds()
-	if v.now >= end {
+	if v.nowMillis >= end {
 		return nil, refreshResult{}
 	}
 	s := v.client.providers.refreshes.newestSession(v.Policy, held)
@@ -55,7 +58,7 @@ func (v *oidcRequest) currentSession(ctx context.Context) (*session, refreshResu
 		sent.Parent = held.ID
 		v.jar.setSession(&sent)
 	}
-	if v.now >= min(s.Expiry, end) {
+	if v.nowMillis >= min(s.Expiry, end) {
 		return nil, result
 	}
 	return s, refreshResult{}
@@ -65,14 +68,14 @@ func (v *oidcRequest) currentSession(ctx context.Context) (*session, refreshResu
 // starts the refresh waits for it even if the session is still valid, because the other proxies learn the new refresh
 // token only from the cookies in that request's response.
 func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResult {
-	c, want, valid := v.client, v.Session, v.now < s.Expiry
-	if s.RefreshToken == "" || v.now < s.Renew || valid && v.now < c.refreshPausedUntil.Load() {
+	c, want, valid := v.client, v.Session, v.nowMillis < s.Expiry
+	if s.RefreshToken == "" || v.nowMillis < s.Renew || valid && v.nowMillis < c.refreshPausedUntil.Load() {
 		return refreshResult{}
 	}
 	e, began := c.providers.refreshes.startRefresh(v.Policy, s.ID, func(ctx context.Context) (*session, error) {
 		next, err := c.refresh(ctx, want, s)
 		// A refused token is the normal end of a session, so it is not logged.
-		if err != nil && (next != nil || !errors.Is(err, errRefused)) {
+		if err != nil && (next != nil || !errors.Is(err, errLoginRefused)) {
 			c.warn("a session cannot be refreshed", err)
 		}
 		return next, err
@@ -82,17 +85,19 @@ func (v *oidcRequest) refreshIfDue(ctx context.Context, s *session) refreshResul
 		ctx, cancel = context.WithTimeout(ctx, maxRefreshWait)
 		defer cancel()
 	}
-	result, before := c.providers.refreshes.await(ctx, e), v.now
-	v.now = c.providers.now().UnixMilli()
-	if began && isTransient(result.err) && v.now-before > maxRefreshWait.Milliseconds() {
-		c.refreshPausedUntil.Store(v.now + slowRefreshPause.Milliseconds())
+	result, before := c.providers.refreshes.await(ctx, e), v.nowMillis
+	v.nowMillis = c.providers.now().UnixMilli()
+	if began && isTransient(result.err) && v.nowMillis-before > maxRefreshWait.Milliseconds() {
+		c.refreshPausedUntil.Store(v.nowMillis + slowRefreshPause.Milliseconds())
 	}
 	return result
 }
 
-// waitForRacingRefresh delays a request whose refresh token another proxy may have just used. It reports whether the
-// browser should retry the request. A cookie limits the retries across proxies. A navigation waits only once, since it
-// can start a new login instead.
+// waitForRacingRefresh delays a request whose refresh token was refused, because another proxy may have just used the
+// token and be sending the new session to the browser. It reports whether the browser should retry the request.
+//
+// The time of the first refusal is stored in a cookie, so that the retries end even if they reach different proxies. A
+// page navigation waits only once, since it can start a new login instead.
 func (v *oidcRequest) waitForRacingRefresh(ctx context.Context, refused int64) bool {
 	if refused == 0 || !strings.HasPrefix(v.GetPath(), "/") {
 		return false
@@ -102,7 +107,7 @@ func (v *oidcRequest) waitForRacingRefresh(ctx context.Context, refused int64) b
 		length = refreshRaceDelay
 	}
 	refused = min(refused, cmp.Or(v.jar.refusedSince(id), refused))
-	if v.now >= refused+length.Milliseconds() {
+	if v.nowMillis >= refused+length.Milliseconds() {
 		return false
 	}
 	v.jar.setRefusedSince(id, refused)

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// refreshGracePeriod is how long requests with an old session still get the refreshed session after the browser has
-	// started to use it. These requests were already in flight, and their refresh token may be single-use.
+	// refreshGracePeriod is how long the cache still maps an old session to its replacement after the browser has
+	// started to send the replacement. Requests with the old session may still be in flight, and cannot refresh it
+	// again if its refresh token is single-use.
 	refreshGracePeriod = time.Minute
 	maxRefreshEntries  = 4096
 )
@@ -20,13 +21,13 @@ const (
 type refreshCache struct {
 	now     func() time.Time
 	mu      sync.Mutex // also guards the fields of all entries
-	entries *sharedCache[refreshEntry]
+	entries *namespaceFairCache[refreshEntry]
 }
 
 // refreshEntry tracks the refresh of one session.
 type refreshEntry struct {
 	refreshResult
-	running     chan struct{} // closed when the refresh ends; nil if no refresh is running
+	refreshDone chan struct{} // closed when the refresh ends; nil if no refresh is running
 	lastAttempt time.Time     // when the last refresh ended
 	deliveredAt time.Time     // when a request first carried the refreshed session
 }
@@ -39,7 +40,7 @@ type refreshResult struct {
 }
 
 func newRefreshCache(now func() time.Time) *refreshCache {
-	return &refreshCache{now: now, entries: newSharedCache[refreshEntry](maxRefreshEntries)}
+	return &refreshCache{now: now, entries: newNamespaceFairCache[refreshEntry](maxRefreshEntries)}
 }
 
 // find returns the entry of a session, or nil. The caller holds mu.
@@ -52,8 +53,8 @@ func (r *refreshCache) find(policy, id string) *refreshEntry {
 	return e
 }
 
-// newestSession follows the refreshes of the session that a browser sent, and returns the newest session. It returns
-// held if there was no refresh.
+// newestSession returns the newest session that has replaced the browser's session, through one or more cached
+// refreshes. If there is none, it returns the browser's session.
 func (r *refreshCache) newestSession(policy string, held *session) *session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -86,20 +87,20 @@ func (r *refreshCache) startRefresh(policy, id string,
 		e = &refreshEntry{}
 		r.entries.put(policy, id, e)
 	}
-	if e.next != nil || e.running != nil || r.now().Sub(e.lastAttempt) < refetchDelay {
+	if e.next != nil || e.refreshDone != nil || r.now().Sub(e.lastAttempt) < refetchDelay {
 		return e, false
 	}
-	e.running = make(chan struct{})
+	e.refreshDone = make(chan struct{})
 	go r.run(policy, e, refresh)
 	return e, true
 }
 
 func (r *refreshCache) run(policy string, e *refreshEntry, refresh func(context.Context) (*session, error)) {
-	next, err := fetchSafely(refresh)
+	next, err := fetchRecoveringPanic(refresh)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	result := refreshResult{next: next, err: err}
-	if next == nil && errors.Is(err, errRefused) {
+	if next == nil && errors.Is(err, errLoginRefused) {
 		result.refusedSince = cmp.Or(e.refusedSince, r.now().UnixMilli())
 	}
 	e.refreshResult, e.lastAttempt = result, r.now()
@@ -107,14 +108,14 @@ func (r *refreshCache) run(policy string, e *refreshEntry, refresh func(context.
 		r.entries.put(policy, next.ID,
 			&refreshEntry{refreshResult: refreshResult{err: err}, lastAttempt: e.lastAttempt})
 	}
-	close(e.running)
-	e.running = nil
+	close(e.refreshDone)
+	e.refreshDone = nil
 }
 
 // await waits for a running refresh to end, and returns its result.
 func (r *refreshCache) await(ctx context.Context, e *refreshEntry) refreshResult {
 	r.mu.Lock()
-	running := e.running
+	running := e.refreshDone
 	r.mu.Unlock()
 	if running != nil {
 		select {

@@ -86,7 +86,7 @@ func (r *loginRig) heal() {
 
 func (r *loginRig) startProxy() func(*request) (*authv3.CheckResponse, error) {
 	a := &Agent{log: slog.New(slog.NewTextHandler(r, nil)), checkers: map[string]checker{}, mux: http.NewServeMux()}
-	a.registerProviders(Config{})
+	a.registerIdentityProviderHandlers(Config{})
 	s := &secret{}
 	s.data, _ = json.Marshal(login.Client{Issuer: r.issuer, ID: "web", Secret: mockSecret, CookieKey: make([]byte, 32)})
 	check := func(req *request) (*authv3.CheckResponse, error) {

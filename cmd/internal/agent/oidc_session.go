@@ -11,8 +11,8 @@ import (
 const (
 	// maxSessionValidity is the longest time that a session stays valid without contacting the provider.
 	maxSessionValidity = 24 * time.Hour
-	// maxSessionSize limits the JSON size of a session. The cookies are a third larger, and Envoy accepts 96 KiB of
-	// headers.
+	// maxSessionSize limits the JSON size of a session. Base64 makes its cookies a third larger, and they must fit in
+	// the 96 KiB of headers that Envoy accepts.
 	maxSessionSize = 20 << 10
 	// maxClaimsHeaderSize is the size at which Envoy's header_to_metadata filter starts to ignore a header.
 	maxClaimsHeaderSize = 8 << 10
@@ -31,7 +31,7 @@ type session struct {
 	AccessToken  string         `json:"access,omitempty"` // set only if the policy forwards it
 	IDToken      string         `json:"id,omitempty"`     // see endpoints.logoutHint
 
-	// Sessions of earlier releases lack these fields.
+	// Sessions written by earlier Fleetgate releases lack these fields.
 	Login        int64    `json:"login,omitempty"`   // see loginTime
 	SignedExpiry int64    `json:"signed,omitempty"`  // expiry of the newest ID token
 	FromUserInfo []string `json:"info,omitempty"`    // names of the claims that came only from the user info
@@ -42,8 +42,9 @@ type session struct {
 	receivedClaims []string // names of all claims that the provider sent; not stored in cookies
 }
 
-// loginTime returns the time of the login. If the session does not record it, loginTime returns the time the session
-// was issued, which is the same for all copies of its cookies.
+// loginTime returns the time of the login in Unix milliseconds. If the session does not record it, loginTime derives
+// the time when the session was issued from Renew and Expiry, so that every request with these cookies gets the same
+// result.
 func (s *session) loginTime() int64 { return cmp.Or(s.Login, s.Expiry-4*(s.Expiry-s.Renew)) }
 
 // capExpiry makes a newly issued session expire no later than end. A refresh is due after three quarters of the

@@ -19,7 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// Limits for requests to identity providers. Tenants choose the providers' URLs.
+// Limits for requests to identity providers, which are not trusted, because tenants choose their URLs.
 const (
 	providerTimeout        = 15 * time.Second
 	maxProviderBodySize    = 256 << 10
@@ -27,8 +27,8 @@ const (
 	maxProviderConnections = 32 // per policy and host
 )
 
-// providers is the part of the agent that talks to identity providers.
-type providers struct {
+// identityProviders is the part of the agent that talks to identity providers.
+type identityProviders struct {
 	log           *slog.Logger
 	now           func() time.Time
 	allowLoopback bool // providers may have loopback addresses
@@ -38,21 +38,21 @@ type providers struct {
 	absentClaims  *traffic.AbsentClaims
 }
 
-// registerProviders registers the agent's handlers for remote JWKS and OIDC logins.
-func (a *Agent) registerProviders(c Config) {
-	p := &providers{log: a.log, now: c.Now, allowLoopback: c.Loopback, credentials: &a.Credentials,
+// registerIdentityProviderHandlers registers the agent's handlers for remote JWKS and OIDC logins.
+func (a *Agent) registerIdentityProviderHandlers(c Config) {
+	p := &identityProviders{log: a.log, now: c.Now, allowLoopback: c.Loopback, credentials: &a.Credentials,
 		keySets: newFetchCache[keySet](maxKeySets), absentClaims: cmp.Or(c.AbsentClaims, new(traffic.AbsentClaims))}
 	if p.now == nil {
 		p.now = time.Now
 	}
 	p.refreshes = newRefreshCache(p.now)
-	a.checkers[login.Check] = p.checkLogin
-	a.mux.HandleFunc("GET "+login.KeysPath, p.serveKeys)
+	a.checkers[login.Check] = p.checkOIDCSession
+	a.mux.HandleFunc("GET "+login.KeysPath, p.serveJWKS)
 }
 
 // newHTTPClient returns a client that trusts the given CA certificates, or the system roots if there are none. The
-// client uses no HTTP proxy, because a proxy would hide the provider's address from checkAddress.
-func (p *providers) newHTTPClient(authorities []byte) (*http.Client, error) {
+// client uses no HTTP proxy, because a proxy would hide the provider's address from rejectReservedAddress.
+func (p *identityProviders) newHTTPClient(authorities []byte) (*http.Client, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if len(authorities) > 0 {
 		config.RootCAs = x509.NewCertPool()
@@ -61,15 +61,15 @@ func (p *providers) newHTTPClient(authorities []byte) (*http.Client, error) {
 		}
 	}
 	dialer := &net.Dialer{Timeout: providerTimeout,
-		ControlContext: func(_ context.Context, _, to string, _ syscall.RawConn) error { return p.checkAddress(to) }}
+		ControlContext: func(_ context.Context, _, to string, _ syscall.RawConn) error { return p.rejectReservedAddress(to) }}
 	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, DisableKeepAlives: true,
 		TLSHandshakeTimeout: providerTimeout, MaxConnsPerHost: maxProviderConnections, MaxResponseHeaderBytes: 64 << 10}
 	return &http.Client{Timeout: providerTimeout, CheckRedirect: checkRedirect,
 		Transport: providerTransport{p.allowLoopback, transport}}, nil
 }
 
-// checkAddress rejects reserved IP addresses. It is called for each connection, after DNS resolution.
-func (p *providers) checkAddress(to string) error {
+// rejectReservedAddress rejects reserved IP addresses. It is called for each connection, after DNS resolution.
+func (p *identityProviders) rejectReservedAddress(to string) error {
 	at, err := netip.ParseAddrPort(to)
 	if err != nil {
 		return err

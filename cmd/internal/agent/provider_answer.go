@@ -14,8 +14,8 @@ import (
 )
 
 var (
-	// errRefused means that the provider refused a user, a code or a token, or returned an invalid ID token.
-	errRefused = errors.New("the login is refused")
+	// errLoginRefused means that the provider refused a user, a code or a token, or returned an invalid ID token.
+	errLoginRefused = errors.New("the login is refused")
 	// errNoResponse means that no complete response arrived. The provider may still have acted on the request.
 	errNoResponse = errors.New("there is no answer")
 )
@@ -23,7 +23,7 @@ var (
 // isTransient reports whether err is a temporary failure of the provider, which says nothing about the user. Every
 // error is transient except a refusal and an oversized session.
 func isTransient(err error) bool {
-	return err != nil && !errors.Is(err, errRefused) && !errors.Is(err, errSessionTooLarge)
+	return err != nil && !errors.Is(err, errLoginRefused) && !errors.Is(err, errSessionTooLarge)
 }
 
 // providerResponse is a complete HTTP response from a provider.
@@ -46,7 +46,7 @@ func doRequest(client *http.Client, req *http.Request) (providerResponse, error)
 	return providerResponse{resp.StatusCode, resp.Header, body}, nil
 }
 
-// getDocument fetches a public document from a provider. Its errors never wrap errRefused.
+// getDocument fetches a public document from a provider. Its errors never wrap errLoginRefused.
 func getDocument(ctx context.Context, client *http.Client, url string) (providerResponse, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -59,16 +59,17 @@ func getDocument(ctx context.Context, client *http.Client, url string) (provider
 	return answer, err
 }
 
-// doUserRequest sends a request about a user to a provider, and decides whether a failure is a refusal. Only the
-// statuses 400, 401 and 403 can be refusals. A web page is never a refusal, because it comes from a firewall or a load
-// balancer. The given secrets are redacted from errors.
+// doUserRequest sends a request about a user to a provider. The error wraps errLoginRefused if the provider rejects the
+// user or the token. Only the statuses 400, 401 and 403 count as a rejection, and not if the body is a web page, which
+// comes from a firewall or a load balancer. The given secrets are redacted from errors.
 func doUserRequest(client *http.Client, req *http.Request, secrets ...string) (providerResponse, error) {
 	answer, err := doRequest(client, req)
 	if err != nil || answer.status/100 == 2 {
 		return answer, err
 	}
 	var stated oauthError
-	// Logging the body of a GET would let a tenant read the responses of other servers.
+	// Only the body of a POST response is quoted in the error. Tenants choose the URL, so logging the body of a GET
+	// response would let them read other servers' pages.
 	if req.Method == http.MethodPost {
 		_ = json.Unmarshal(answer.body, &stated) // If the body is invalid, the status suffices.
 	}
@@ -87,12 +88,13 @@ type oauthError struct {
 	Description string `json:"error_description"`
 }
 
-// toError returns an error that wraps errRefused, unless the provider reports a failure of its own.
+// toError converts e to an error. The error wraps errLoginRefused, unless the code says that the provider itself failed
+// or is unavailable.
 func (e oauthError) toError(what string, secrets ...string) error {
 	if e.Code == "server_error" || e.Code == "temporarily_unavailable" {
 		return errors.New(what + e.logSuffix(secrets))
 	}
-	return fmt.Errorf("%w: %s%s", errRefused, what, e.logSuffix(secrets))
+	return fmt.Errorf("%w: %s%s", errLoginRefused, what, e.logSuffix(secrets))
 }
 
 // logSuffix formats the error for the end of a log message. It redacts secrets, because some providers echo the

@@ -23,7 +23,7 @@ func TestAddressesOfProviders(t *testing.T) {
 		"0.0.0.0:443": {},
 	} {
 		for i, loopback := range []bool{false, true} {
-			if err := (&providers{allowLoopback: loopback}).checkAddress(to); (err == nil) != want[i] {
+			if err := (&identityProviders{allowLoopback: loopback}).rejectReservedAddress(to); (err == nil) != want[i] {
 				t.Errorf("%s, with loopback %t: %v", to, loopback, err)
 			}
 		}
@@ -34,7 +34,7 @@ func TestAddressesOfProviders(t *testing.T) {
 func TestDialerOfProvidersChecksAddresses(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
-	client, _ := (&providers{}).newHTTPClient(nil)
+	client, _ := (&identityProviders{}).newHTTPClient(nil)
 	client.Transport = client.Transport.(providerTransport).next
 	if _, err := client.Get(server.URL); err == nil || !strings.Contains(err.Error(), "reserved address (loopback)") {
 		t.Errorf("got %v", err)
@@ -58,7 +58,7 @@ func TestRedirectsOfProviders(t *testing.T) {
 		"GET http://db.bank.svc": 1, "GET https://169.254.169.254": 1, "GET http://localhost": 1,
 		"GET " + strings.Repeat("https://b.example?to=", 9): 1 + maxProviderRedirects} {
 		fake := &redirector{}
-		client, _ := (&providers{}).newHTTPClient(nil)
+		client, _ := (&identityProviders{}).newHTTPClient(nil)
 		client.Transport = providerTransport{next: fake}
 		method, to, _ := strings.Cut(line, " ")
 		req, _ := http.NewRequest(method, "https://a.example?to="+to, nil)
@@ -80,7 +80,7 @@ func TestOnlyKeysArePassedOn(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, body)
 		}))
-		p := &providers{log: slog.New(slog.DiscardHandler), allowLoopback: true}
+		p := &identityProviders{log: slog.New(slog.DiscardHandler), allowLoopback: true}
 		set, err := p.fetchKeySet(t.Context(), server.URL, nil)
 		if got := fmt.Sprint(string(set.keys), err); !strings.Contains(got, want) ||
 			strings.Contains(got, "private") {
@@ -154,7 +154,7 @@ func TestPickClaims(t *testing.T) {
 	if want := "map[a:map[b:1 c:2] d:map[e:3] g:text]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
-	if text := claimText("x\r\nx-admin: 1"); text != "" {
+	if text := claimHeaderValue("x\r\nx-admin: 1"); text != "" {
 		t.Errorf("a header would hold %q", text)
 	}
 }

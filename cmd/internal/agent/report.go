@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// Each policy may log reportBurst lines at once, and then one a second.
-	reportBurst = 20
+	// Each policy may log policyLogBurst lines at once, and then one a second.
+	policyLogBurst = 20
 	// maxReportLimiters is the number of policies whose log rate limiter is kept.
 	maxReportLimiters = 1000
 )
 
-// reportLogger logs the requests that policies in Report mode would deny.
-type reportLogger struct {
+// reportModeLogger logs the requests that policies in Report mode would deny.
+type reportModeLogger struct {
 	log *slog.Logger
 	now func() time.Time
 
@@ -31,15 +31,15 @@ type reportLogger struct {
 	limiters *lru.Cache // maps a policy to its *rate.Limiter
 }
 
-func newReportLogger(c Config) *reportLogger {
+func newReportModeLogger(c Config) *reportModeLogger {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	return &reportLogger{log: c.Log, now: c.Now, limiters: lru.New(maxReportLimiters)}
+	return &reportModeLogger{log: c.Log, now: c.Now, limiters: lru.New(maxReportLimiters)}
 }
 
-// check logs the request and always allows it. It omits the query from the log, since the query may hold credentials.
-func (s *reportLogger) check(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+// logAndAllow logs the request and always allows it. It omits the query from the log, since the query may hold credentials.
+func (s *reportModeLogger) logAndAllow(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	var report envoy.Report
 	if err := json.Unmarshal(r.settings, &report); err != nil {
 		return nil, err
@@ -49,18 +49,18 @@ func (s *reportLogger) check(_ context.Context, r *request) (*authv3.CheckRespon
 		_, check, _ := strings.Cut(failed, " ")
 		path, _, _ := strings.Cut(r.GetPath(), "?")
 		s.log.Info("an AccessPolicy would refuse a request", "policy", report.Policy, "check", check,
-			"client", r.client, "method", r.GetMethod(), "host", r.GetHost(), "path", path[:min(len(path), 1024)],
+			"client", r.clientAddress, "method", r.GetMethod(), "host", r.GetHost(), "path", path[:min(len(path), 1024)],
 			"request", strings.Join(r.headers("x-request-id"), ","))
 	}
 	return allow(&authv3.OkHttpResponse{}), nil
 }
 
-func (s *reportLogger) mayLog(policy string) bool {
+func (s *reportModeLogger) mayLog(policy string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	allowance, ok := s.limiters.Get(policy)
 	if !ok {
-		allowance = rate.NewLimiter(1, reportBurst)
+		allowance = rate.NewLimiter(1, policyLogBurst)
 		s.limiters.Add(policy, allowance)
 	}
 	return allowance.(*rate.Limiter).AllowN(s.now(), 1)

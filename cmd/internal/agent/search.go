@@ -22,11 +22,11 @@ import (
 const (
 	// connectTimeout is how long one replica may take to accept a connection.
 	connectTimeout = 3 * time.Second
-	// dialStagger is how long the agent waits for one replica before it also tries the next. Requests wait for
-	// credentials in the meantime, so an unresponsive replica must not delay the search.
+	// dialStagger is how long the agent waits for one replica before it also dials the next. It is short, because
+	// Envoy's auth checks wait for credentials until the agent has found a replica.
 	dialStagger = 250 * time.Millisecond
-	// lookupTimeout limits the DNS lookup of a host that was resolved before.
-	lookupTimeout = 500 * time.Millisecond
+	// repeatLookupTimeout limits the DNS lookup of a host that was resolved before.
+	repeatLookupTimeout = 500 * time.Millisecond
 )
 
 // replicaStream is an SDS stream that a replica has accepted.
@@ -37,18 +37,18 @@ type replicaStream struct {
 	close   func()
 }
 
-// resolver finds the addresses of the replicas.
-type resolver struct {
+// replicaResolver finds the addresses of the replicas.
+type replicaResolver struct {
 	lookup  func(ctx context.Context, host string) ([]string, error)
 	lastIPs map[string][]string // the last DNS result for each host
 }
 
 // lookupIPs returns the IP addresses of a host. A node failure may also take down a DNS server, so for a host that was
 // resolved before, lookupIPs waits only briefly and then uses the previous result.
-func (r *resolver) lookupIPs(ctx context.Context, host string) []string {
+func (r *replicaResolver) lookupIPs(ctx context.Context, host string) []string {
 	if len(r.lastIPs[host]) > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, lookupTimeout)
+		ctx, cancel = context.WithTimeout(ctx, repeatLookupTimeout)
 		defer cancel()
 	}
 	ips, err := r.lookup(ctx, host)
@@ -63,9 +63,9 @@ func (r *resolver) lookupIPs(ctx context.Context, host string) []string {
 	return ips
 }
 
-// resolve returns the addresses of all replicas in random order, but puts the address last at the end. It keeps a name
-// that cannot be resolved, so that the connection attempt reports the error.
-func (r *resolver) resolve(ctx context.Context, addresses []string, last string) (out []string) {
+// resolve returns the addresses of all replicas in random order, except that the address given in the final parameter
+// comes at the end. It keeps a hostname that cannot be resolved, so that the connection attempt reports the error.
+func (r *replicaResolver) resolve(ctx context.Context, addresses []string, last string) (out []string) {
 	for _, address := range addresses {
 		host, port, _ := net.SplitHostPort(address)
 		ips := r.lookupIPs(ctx, host)
@@ -76,8 +76,8 @@ func (r *resolver) resolve(ctx context.Context, addresses []string, last string)
 			out = append(out, net.JoinHostPort(ip, port))
 		}
 	}
-	// A single address may be a load balancer. If one connection reaches an unresponsive replica, the next may reach a
-	// healthy replica.
+	// A single address may be a load balancer, so try it three times. If one connection reaches an unresponsive
+	// replica, the next may reach a healthy one.
 	if len(out) == 1 {
 		return slices.Repeat(out, 3)
 	}
@@ -96,7 +96,8 @@ type candidateConn struct {
 
 // findReplica tries each address once, and returns the first stream that a replica accepts. If all attempts fail, it
 // prefers to return the error of a replica that refused the agent. It dials several addresses concurrently, but opens
-// one stream at a time: two addresses may lead to the same replica, which keeps only the newest stream.
+// one stream at a time: two addresses may lead to the same replica, which closes an agent's older stream when a newer
+// one opens.
 func findReplica(addresses []string, connect func(address string) candidateConn) (_ *replicaStream, err error) {
 	candidates, over := make(chan candidateConn), make(chan struct{})
 	defer close(over)
@@ -130,9 +131,9 @@ func findReplica(addresses []string, connect func(address string) candidateConn)
 	return nil, err
 }
 
-// connect dials a replica, and waits until the connection is ready or has failed.
-func connect(ctx context.Context, c xds.BootstrapConfig, address string) candidateConn {
-	conn, err := dial(c, address)
+// connectToReplica dials a replica, and waits until the connection is ready or has failed.
+func connectToReplica(ctx context.Context, c xds.BootstrapConfig, address string) candidateConn {
+	conn, err := dialReplica(c, address)
 	if err != nil {
 		return failedCandidate(err)
 	}
@@ -164,8 +165,8 @@ func openReplicaStream(ctx context.Context, conn *grpc.ClientConn, address strin
 		l.close()
 		return nil, fmt.Errorf("connecting to %s: %w", address, err)
 	}
-	// No header means that the replica refused the stream. Checking first avoids sending all resource versions to each
-	// replica that refuses.
+	// No response header means that the replica refused the stream. Wait for the header before the first request, which
+	// lists all resource versions and would be wasted on such a replica.
 	if header, _ := l.stream.Header(); header == nil {
 		defer l.close()
 		_, err := l.stream.Recv()

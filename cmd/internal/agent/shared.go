@@ -6,16 +6,16 @@ import (
 	"k8s.io/utils/lru"
 )
 
-// sharedCache is a bounded cache that the policies of all namespaces share. When it is full, it evicts the least
+// namespaceFairCache is a bounded cache that the policies of all namespaces share. When it is full, it evicts the least
 // recently used entry of the namespace with the most entries, so that no tenant can take another tenant's share. It is
 // not safe for concurrent use.
-type sharedCache[T any] struct {
+type namespaceFairCache[T any] struct {
 	freeSlots   int // number of entries that still fit
 	byNamespace map[string]*lru.Cache
 }
 
-func newSharedCache[T any](size int) *sharedCache[T] {
-	return &sharedCache[T]{freeSlots: size, byNamespace: map[string]*lru.Cache{}}
+func newNamespaceFairCache[T any](size int) *namespaceFairCache[T] {
+	return &namespaceFairCache[T]{freeSlots: size, byNamespace: map[string]*lru.Cache{}}
 }
 
 // namespaceOf returns the namespace of a policy name of the form NAMESPACE/NAME.
@@ -25,7 +25,7 @@ func namespaceOf(policy string) string {
 }
 
 // get returns the entry for key in the policy's namespace, or nil.
-func (c *sharedCache[T]) get(policy, key string) *T {
+func (c *namespaceFairCache[T]) get(policy, key string) *T {
 	own := c.byNamespace[namespaceOf(policy)]
 	if own == nil {
 		return nil
@@ -35,7 +35,7 @@ func (c *sharedCache[T]) get(policy, key string) *T {
 	return entry
 }
 
-func (c *sharedCache[T]) put(policy, key string, entry *T) {
+func (c *namespaceFairCache[T]) put(policy, key string, entry *T) {
 	c.remove(policy, key)
 	if c.freeSlots == 0 {
 		c.evict()
@@ -48,14 +48,14 @@ func (c *sharedCache[T]) put(policy, key string, entry *T) {
 	c.freeSlots--
 }
 
-func (c *sharedCache[T]) remove(policy, key string) {
+func (c *namespaceFairCache[T]) remove(policy, key string) {
 	if namespace := namespaceOf(policy); c.get(policy, key) != nil {
 		c.byNamespace[namespace].Remove(key)
-		c.release(namespace)
+		c.recordRemoval(namespace)
 	}
 }
 
-func (c *sharedCache[T]) evict() {
+func (c *namespaceFairCache[T]) evict() {
 	largest, most := "", 0
 	for namespace, own := range c.byNamespace {
 		if n := own.Len(); n > most {
@@ -63,11 +63,11 @@ func (c *sharedCache[T]) evict() {
 		}
 	}
 	c.byNamespace[largest].RemoveOldest()
-	c.release(largest)
+	c.recordRemoval(largest)
 }
 
-// release updates the bookkeeping after an entry was removed from a namespace.
-func (c *sharedCache[T]) release(namespace string) {
+// recordRemoval updates the bookkeeping after an entry was removed from a namespace.
+func (c *namespaceFairCache[T]) recordRemoval(namespace string) {
 	c.freeSlots++
 	if c.byNamespace[namespace].Len() == 0 {
 		delete(c.byNamespace, namespace)

@@ -14,20 +14,22 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// This file sets up Envoy's Lua fast path: see resource.ShortcutVariable. Each Envoy worker has its own Lua
-// interpreter, and the interpreters share no state, so the agent provides an in-memory file. The file holds a random
-// stamp that identifies it, the authentication cache, and the rate limit buckets. Only the pages in use take up memory.
+// This file sets up the Lua fast path, a script with which Envoy reuses auth results and enforces rate limits without
+// calling the agent: see resource.ShortcutVariable. Each Envoy worker has its own Lua interpreter, and the interpreters
+// share no state, so the agent provides an in-memory file that they all map. The file holds a random stamp that
+// identifies it, the authentication cache, and the rate limit buckets. Only the pages in use take up memory.
 
 //go:embed lua/*.lua
-var scripts embed.FS
+var luaScripts embed.FS
 
-// Each class of rate limits has bucketRows rows of rowLength buckets. With 50,000 clients, one row in 5,000 overflows.
-const bucketRows, rowLength, bucketBytes = 8192, 16, 32
+// Each class in resource.BucketClasses has a hash table of token buckets, with bucketRows rows of bucketsPerRow
+// buckets. With 50,000 clients, one row in 5,000 has more clients than buckets.
+const bucketRows, bucketsPerRow, bucketBytes = 8192, 16, 32
 
 // Offsets of the sections of the shared memory.
 const (
-	ticketsOffset = 4096
-	bucketsOffset = ticketsOffset + ticketSlots*slotBytes
+	authCacheOffset = 4096
+	bucketsOffset   = authCacheOffset + authCacheSlots*authCacheSlotBytes
 )
 
 // luaFastPath holds the Lua script and the shared memory of one Envoy.
@@ -43,14 +45,14 @@ func openLuaFastPath(dir string) (*luaFastPath, error) {
 		return nil, err
 	}
 	s, stamp := &luaFastPath{filepath.Join(dir, "shortcut.lua"), memory}, rand.Text()
-	size := bucketsOffset + len(resource.BucketClasses())*bucketRows*rowLength*bucketBytes
+	size := bucketsOffset + len(resource.BucketClasses())*bucketRows*bucketsPerRow*bucketBytes
 	text := fmt.Appendf(nil, "local shared = {path = %q, stamp = %q, secret = %q, size = %d,\n"+
 		"  tickets = %d, slotBytes = %d, buckets = %d, rows = %d, rowLength = %d, results = %q, taken = %q,\n"+
 		"  answers = 'envoy.filters.http.ext_authz', flags = 'envoy.filters.http.rbac'}\n%s",
-		path, stamp, rand.Text(), size, ticketsOffset, slotBytes, bucketsOffset, bucketRows, rowLength,
+		path, stamp, rand.Text(), size, authCacheOffset, authCacheSlotBytes, bucketsOffset, bucketRows, bucketsPerRow,
 		resource.ShortcutNamespace, resource.ShortcutTaken, resource.LuaSHA256)
 	for _, name := range []string{"memory", "login", "limits", "request"} {
-		part, _ := scripts.ReadFile("lua/" + name + ".lua") // cannot fail: the file is embedded
+		part, _ := luaScripts.ReadFile("lua/" + name + ".lua") // cannot fail: the file is embedded
 		text = append(text, part...)
 	}
 	_, err = memory.WriteString(stamp)

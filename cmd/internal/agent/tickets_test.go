@@ -16,7 +16,7 @@ func (m slots) WriteAt(p []byte, at int64) (int, error) { return copy(m[at:], p)
 
 // answer returns what a worker finds for a ticket, "" = nothing.
 func (m slots) answer(number int, ticket string) string {
-	answer, found := strings.CutPrefix(string(m[ticketsOffset+number*slotBytes:][:slotBytes]), ticket)
+	answer, found := strings.CutPrefix(string(m[authCacheOffset+number*authCacheSlotBytes:][:authCacheSlotBytes]), ticket)
 	if !found {
 		return ""
 	}
@@ -41,7 +41,7 @@ func TestRandomTickets(t *testing.T) {
 			c.Set(name, fmt.Sprint(i), nil)
 			versions = append(versions, c.secrets[name])
 		}
-		g := granted{slot: []int{0, 1, 2, ticketSlots - 1}[random.IntN(4)],
+		g := granted{slot: []int{0, 1, 2, authCacheSlots - 1}[random.IntN(4)],
 			by: versions[max(0, len(versions)-1-random.IntN(4))]}
 		user := strings.Repeat("u", 1+random.IntN(100))
 		g.ticket, g.answer = fmt.Sprintf("%04x%028x", g.slot, i), "authorization\x00"+user
@@ -70,8 +70,8 @@ func TestRandomTickets(t *testing.T) {
 func TestWhatGetsNoTicket(t *testing.T) {
 	valid := strings.Repeat("0", ticketBytes)
 	for _, c := range [][2]string{{"", "ann"}, {"00", "ann"}, {valid + "00", "ann"}, {valid[1:] + "x", "ann"},
-		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"}, {valid, strings.Repeat("u", slotBytes-ticketBytes-1)}} {
-		all := authCache{make(slots, ticketsOffset+slotBytes), map[uint16]authCacheEntry{}}
+		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"}, {valid, strings.Repeat("u", authCacheSlotBytes-ticketBytes-1)}} {
+		all := authCache{make(slots, authCacheOffset+authCacheSlotBytes), map[uint16]authCacheEntry{}}
 		all.add(&secret{}, c[0], "", c[1])
 		if len(all.entries) > 0 {
 			t.Errorf("ticket %q is granted to %q", c[0], c[1])

@@ -18,8 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// serveTrafficQueries answers a replica's queries about Envoy's traffic until ctx ends. A replica of an earlier release
-// refuses the stream.
+// serveTrafficQueries answers a replica's queries about Envoy's traffic until ctx ends. It returns early if the replica
+// refuses the stream, as earlier Fleetgate releases do.
 func (a *Agent) serveTrafficQueries(ctx context.Context, conn *grpc.ClientConn) {
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, xds.QuestionsMethod)
 	if err != nil {
@@ -44,7 +44,7 @@ func adminTransport(socket string) http.RoundTripper {
 
 // dialSocket connects to a Unix socket. If the path is too long, it connects through a temporary symlink.
 func dialSocket(ctx context.Context, path string) (net.Conn, error) {
-	if len(path) <= maxSocketPath {
+	if len(path) <= maxSocketPathLength {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)
 	}
 	target, err := filepath.Abs(path)

@@ -18,15 +18,15 @@ import (
 // formatVersion is the version of the archive layout. The store inside the archive is versioned separately.
 const formatVersion = 1
 
-// The members of an archive, in their order. The manifest comes first in all versions.
+// The names of the files in an archive, in their order. The manifest comes first in all format versions.
 const (
-	manifestFile = "manifest.json"
-	keysFile     = "keys.json"
-	storeFile    = "store.db"
-	sumsFile     = "SHA256SUMS"
+	manifestFile  = "manifest.json"
+	keysFile      = "keys.json"
+	storeFile     = "store.db"
+	checksumsFile = "SHA256SUMS"
 )
 
-// Size limits in bytes: for the store, and for each other member.
+// Size limits in bytes: for the store, and for each other file in the archive.
 const maxStoreSize, maxMetadataSize = 8 << 30, 4 << 20
 
 // Errors that say why a backup is rejected.
@@ -57,53 +57,55 @@ func Write(w io.Writer, h Header, store io.Reader, size int64) error {
 	if size > maxStoreSize {
 		return fmt.Errorf("the store has %d MiB, and a backup holds at most %d", size>>20, maxStoreSize>>20)
 	}
-	out := &writer{tar: tar.NewWriter(w), time: h.Created}
+	out := &archiveWriter{tar: tar.NewWriter(w), modTime: h.Created}
 	out.addJSON(manifestFile, manifest{manifestKind, formatVersion, h})
 	out.addJSON(keysFile, h.Keys)
 	out.add(storeFile, store, size)
 	sums := bytes.Clone(out.checksums)
-	out.add(sumsFile, bytes.NewReader(sums), int64(len(sums)))
+	out.add(checksumsFile, bytes.NewReader(sums), int64(len(sums)))
 	if out.err != nil {
 		return out.err
 	}
 	return out.tar.Close()
 }
 
-// writer adds members to an archive until the first error.
-type writer struct {
+// archiveWriter adds members to an archive until the first error.
+type archiveWriter struct {
 	tar       *tar.Writer
-	time      time.Time
+	modTime   time.Time
 	checksums []byte
 	err       error
 }
 
-func (w *writer) addJSON(name string, v any) {
+func (w *archiveWriter) addJSON(name string, v any) {
 	b, err := json.Marshal(v)
 	w.err = errors.Join(w.err, err)
 	w.add(name, bytes.NewReader(b), int64(len(b)))
 }
 
-func (w *writer) add(name string, content io.Reader, size int64) {
+func (w *archiveWriter) add(name string, content io.Reader, size int64) {
 	if w.err != nil {
 		return
 	}
-	w.err = w.tar.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: w.time})
+	w.err = w.tar.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: w.modTime})
 	if w.err != nil {
 		return
 	}
 	sum := sha256.New()
 	_, w.err = io.CopyN(io.MultiWriter(w.tar, sum), content, size)
-	w.checksums = appendSum(w.checksums, sum.Sum(nil), name)
+	w.checksums = appendChecksumLine(w.checksums, sum.Sum(nil), name)
 }
 
-// appendSum appends a checksum line in the format of sha256sum.
-func appendSum(sums, sum []byte, name string) []byte { return fmt.Appendf(sums, "%x  %s\n", sum, name) }
+// appendChecksumLine appends a checksum line in the format of sha256sum.
+func appendChecksumLine(sums, sum []byte, name string) []byte {
+	return fmt.Appendf(sums, "%x  %s\n", sum, name)
+}
 
-// Read reads an archive to its end. It passes the store file to the callback use, which must read the whole file. The
-// data that the callback has read is verified only if Read returns nil.
+// Read reads an archive to its end. It passes the store file to the callback, which must read the whole file. The
+// checksums are verified afterward, so the caller may trust the data only if Read returns nil.
 func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) error {
-	r = damageReader{r}
-	in := &reader{tar: tar.NewReader(r)}
+	r = errorWrappingReader{r}
+	in := &archiveReader{tar: tar.NewReader(r)}
 	h, err := in.readHeader()
 	if err != nil {
 		return err
@@ -114,7 +116,7 @@ func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) er
 		return err
 	}
 	want := in.checksums
-	got, err := in.readMetadata(sumsFile)
+	got, err := in.readMetadata(checksumsFile)
 	if err != nil {
 		return err
 	}
@@ -133,13 +135,13 @@ func Read(r io.Reader, use func(h Header, store io.Reader, size int64) error) er
 	return errors.Join(ErrDamaged, err)
 }
 
-// reader reads the members of an archive in order. It never uses a file name from the archive as a path.
-type reader struct {
+// archiveReader reads the members of an archive in order. It never uses a file name from the archive as a path.
+type archiveReader struct {
 	tar       *tar.Reader
 	checksums []byte
 }
 
-func (r *reader) readHeader() (Header, error) {
+func (r *archiveReader) readHeader() (Header, error) {
 	var m manifest
 	raw, err := r.readMetadata(manifestFile)
 	switch {
@@ -170,9 +172,9 @@ func (r *reader) readHeader() (Header, error) {
 
 var errUnexpectedMember = errors.New("unexpected member")
 
-// readMember passes the next member to the callback use. It fails unless the member is a regular file with the given
-// name and at most limit bytes.
-func (r *reader) readMember(name string, limit int64, use func(content io.Reader, size int64) error) error {
+// readMember passes the next tar entry to the callback. It fails unless the entry is a regular file with the given name
+// and at most limit bytes.
+func (r *archiveReader) readMember(name string, limit int64, use func(content io.Reader, size int64) error) error {
 	h, err := r.tar.Next()
 	if err != nil {
 		return wrapDamaged(err)
@@ -181,12 +183,12 @@ func (r *reader) readMember(name string, limit int64, use func(content io.Reader
 		return wrapDamaged(fmt.Errorf("%w %q of %d bytes in place of %s", errUnexpectedMember, h.Name, h.Size, name))
 	}
 	sum := sha256.New()
-	err = use(io.TeeReader(damageReader{r.tar}, sum), h.Size)
-	r.checksums = appendSum(r.checksums, sum.Sum(nil), name)
+	err = use(io.TeeReader(errorWrappingReader{r.tar}, sum), h.Size)
+	r.checksums = appendChecksumLine(r.checksums, sum.Sum(nil), name)
 	return err
 }
 
-func (r *reader) readMetadata(name string) (b []byte, err error) {
+func (r *archiveReader) readMetadata(name string) (b []byte, err error) {
 	err = r.readMember(name, maxMetadataSize, func(content io.Reader, _ int64) (err error) {
 		b, err = io.ReadAll(content)
 		return err
@@ -194,10 +196,10 @@ func (r *reader) readMetadata(name string) (b []byte, err error) {
 	return b, err
 }
 
-// damageReader wraps read errors in ErrDamaged, so that the caller of io.Copy can tell them from write errors.
-type damageReader struct{ io.Reader }
+// errorWrappingReader wraps read errors in ErrDamaged, so that the caller of io.Copy can tell them from write errors.
+type errorWrappingReader struct{ io.Reader }
 
-func (s damageReader) Read(p []byte) (int, error) {
+func (s errorWrappingReader) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
 	if err != nil && err != io.EOF {
 		err = wrapDamaged(err)

@@ -11,14 +11,14 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// Backup is an unpacked backup. Its store is in an unlinked temporary file, so nothing is left behind however the
-// process ends.
+// Backup is an unpacked backup. Its store is in an unlinked temporary file, so nothing is left on disk even if the
+// process crashes.
 type Backup struct {
 	Header
 	Summary store.Summary // set only by Open
 
-	file *os.File
-	size int64
+	storeCopy *os.File
+	storeSize int64
 }
 
 func newBackup() (*Backup, error) {
@@ -29,21 +29,22 @@ func newBackup() (*Backup, error) {
 	if err := os.Remove(f.Name()); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &Backup{file: f}, nil
+	return &Backup{storeCopy: f}, nil
 }
 
-// Take copies an open store at a single Raft index. Copying keeps a slow reader from holding a transaction open.
+// Take copies an open store, as of a single Raft index, to a temporary file. With the copy, a slow download of the
+// backup does not hold a store transaction open.
 func Take(db *store.Store) (*Backup, error) {
 	b, err := newBackup()
 	if err != nil {
 		return nil, err
 	}
-	w := bufio.NewWriterSize(b.file, 1<<20)
+	w := bufio.NewWriterSize(b.storeCopy, 1<<20)
 	if _, err = db.WriteSnapshot(w); err == nil {
 		err = w.Flush()
 	}
 	if err == nil {
-		b.size, err = b.file.Seek(-sha256.Size, io.SeekEnd) // Drop the snapshot's checksum: the archive has its own.
+		b.storeSize, err = b.storeCopy.Seek(-sha256.Size, io.SeekEnd) // Drop the snapshot's checksum: the archive has its own.
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -58,12 +59,12 @@ func Open(archive io.Reader) (*Backup, error) {
 		return nil, err
 	}
 	err = Read(archive, func(h Header, store io.Reader, size int64) error {
-		b.Header, b.size = h, size
-		_, err := io.Copy(b.file, store)
+		b.Header, b.storeSize = h, size
+		_, err := io.Copy(b.storeCopy, store)
 		return err
 	})
 	if err == nil {
-		b.Summary, err = store.Inspect(b.file)
+		b.Summary, err = store.Inspect(b.storeCopy)
 	}
 	if err == nil && b.Summary.Group == "" {
 		err = fmt.Errorf("%w: its store belongs to no group", ErrNotBackup)
@@ -75,10 +76,10 @@ func Open(archive io.Reader) (*Backup, error) {
 }
 
 // Store returns a new reader of the store's file.
-func (b *Backup) Store() io.Reader { return io.NewSectionReader(b.file, 0, b.size) }
+func (b *Backup) Store() io.Reader { return io.NewSectionReader(b.storeCopy, 0, b.storeSize) }
 
 // Archive writes the backup as an archive.
-func (b *Backup) Archive(w io.Writer) error { return Write(w, b.Header, b.Store(), b.size) }
+func (b *Backup) Archive(w io.Writer) error { return Write(w, b.Header, b.Store(), b.storeSize) }
 
 // Close deletes the temporary file.
-func (b *Backup) Close() error { return b.file.Close() }
+func (b *Backup) Close() error { return b.storeCopy.Close() }

@@ -185,7 +185,7 @@ func TestArchiveIsRefused(t *testing.T) {
 // The checksums of an archive cannot tell that its store was damaged, or empty, before they were computed.
 func TestStoreIsRefused(t *testing.T) {
 	b := fixture(t)
-	b.file.WriteAt(bytes.ReplaceAll(must(io.ReadAll(b.Store())), []byte("nginx-route"), []byte("nginx-rOute")), 0)
+	b.storeCopy.WriteAt(bytes.ReplaceAll(must(io.ReadAll(b.Store())), []byte("nginx-route"), []byte("nginx-rOute")), 0)
 	db := must(store.Open(t.TempDir(), store.Options{}))
 	defer db.Close()
 	for b, want := range map[*Backup]error{b: store.ErrCorrupt, must(Take(db)): ErrNotBackup} {

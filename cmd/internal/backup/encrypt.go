@@ -57,8 +57,8 @@ func NewEncrypter(passphraseFile string, recipients []string, recipientsFile str
 	return Encrypter{parsed}, nil
 }
 
-// Encrypt compresses and encrypts the output of write into w. If write fails, the output stays truncated, so it is
-// never accepted as a backup.
+// Encrypt compresses and encrypts what the callback writes, and sends the result to w. If the callback fails, the
+// output is left truncated, so it is never accepted as a backup.
 func (l Encrypter) Encrypt(w io.Writer, write func(io.Writer) error) error {
 	encrypted, err := age.Encrypt(w, l.recipients...)
 	if err != nil {
@@ -80,8 +80,9 @@ func (l Encrypter) Encrypt(w io.Writer, write func(io.Writer) error) error {
 // Key decrypts backups.
 type Key struct{ identities []age.Identity }
 
-// maxWorkFactor limits the scrypt memory that a file can demand to 1 GiB. The default work factor of age is 18.
-const maxWorkFactor = 20
+// maxScryptWorkFactor is the highest scrypt work factor that a backup file may specify. It limits decryption to 1 GiB
+// of memory. The age library's default is 18.
+const maxScryptWorkFactor = 20
 
 // NewKey returns the Key for a passphrase file or for an age identity file.
 func NewKey(passphraseFile, identityFile string) (Key, error) {
@@ -97,7 +98,7 @@ func NewKey(passphraseFile, identityFile string) (Key, error) {
 		if err != nil {
 			return Key{}, err
 		}
-		id.SetMaxWorkFactor(maxWorkFactor)
+		id.SetMaxWorkFactor(maxScryptWorkFactor)
 		return Key{[]age.Identity{id}}, nil
 	}
 	text, err := readText(identityFile)

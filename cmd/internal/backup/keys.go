@@ -29,7 +29,8 @@ func hasValidNames(keys map[string][]byte) bool {
 // maxTotalKeySize limits the total size of the keys in bytes, as Kubernetes does for a Secret.
 const maxTotalKeySize = 1 << 20
 
-// KeyFiles returns the files in a key directory. It skips hidden files, which exist in a mounted Secret.
+// KeyFiles returns the paths of the files in a key directory. It skips hidden entries, such as the ..data link that
+// Kubernetes adds to a mounted Secret.
 func KeyFiles(dir string) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {

@@ -25,12 +25,13 @@ import (
 
 // Bundle holds the collected files. Its methods may be called concurrently.
 type Bundle struct {
-	mu      sync.Mutex
-	files   map[string][]byte
-	missing []string
+	mu                 sync.Mutex
+	files              map[string][]byte
+	missingFileReasons []string
 }
 
-// unsafeNameChars matches the characters that must not appear in a file name. Names come from clusters and replicas.
+// unsafeNameChars matches the characters that must not appear in a file name. File names contain untrusted text from
+// clusters and replicas.
 var unsafeNameChars = regexp.MustCompile(`[^\w.-]|^\.`)
 
 // safePath replaces the unsafe characters in each part, and joins the parts into a path.
@@ -53,7 +54,7 @@ func (b *Bundle) add(name string, content []byte, err error) {
 		b.files = map[string][]byte{}
 	}
 	if err != nil {
-		b.missing = append(b.missing, string(content))
+		b.missingFileReasons = append(b.missingFileReasons, string(content))
 	} else {
 		b.files[name] = content
 	}
@@ -72,7 +73,7 @@ func (b *Bundle) AddJSON(name string, value any, err error) {
 func (b *Bundle) Contents() (files int, missing []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.files), slices.Sorted(slices.Values(b.missing))
+	return len(b.files), slices.Sorted(slices.Values(b.missingFileReasons))
 }
 
 // Write writes a compressed tar archive with one directory.

@@ -41,7 +41,7 @@ func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, time
 			}
 			for _, pod := range found.Items {
 				pods = append(pods, pod.GetName())
-				ask(func(ctx context.Context) { b.addLogs(ctx, user, pod) })
+				ask(func(ctx context.Context) { b.addPodLogs(ctx, user, pod) })
 			}
 		})
 	}
@@ -49,8 +49,8 @@ func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, time
 	return pods
 }
 
-// addLogs adds the log of a pod's first container. If the container has restarted, it also adds the previous log.
-func (b *Bundle) addLogs(ctx context.Context, user installation.CLIUser, pod unstructured.Unstructured) {
+// addPodLogs adds the log of a pod's first container. If the container has restarted, it also adds the previous log.
+func (b *Bundle) addPodLogs(ctx context.Context, user installation.CLIUser, pod unstructured.Unstructured) {
 	containers, _, _ := unstructured.NestedSlice(pod.Object, "spec", "containers")
 	statuses, _, _ := unstructured.NestedSlice(pod.Object, "status", "containerStatuses")
 	if len(containers) == 0 {
@@ -77,14 +77,14 @@ func (b *Bundle) AddLocalLogs(state string) {
 	for _, pattern := range []string{"*/serve.log", "*/*/envoy.log", "*/*/agent.log"} {
 		names, _ := fs.Glob(os.DirFS(state), pattern) // the pattern is valid
 		for _, name := range names {
-			text, err := tail(filepath.Join(state, name))
+			text, err := readLogTail(filepath.Join(state, name))
 			b.add(safePath(strings.Split("logs/"+name, "/")...), text, err)
 		}
 	}
 }
 
-// tail returns the whole lines in the last maxLogBytes of a file.
-func tail(name string) ([]byte, error) {
+// readLogTail returns the whole lines in the last maxLogBytes of a file.
+func readLogTail(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err

@@ -21,8 +21,9 @@ import (
 var replicaEndpoints = map[string]string{"metrics.txt": "/metrics", "hash.json": "/v1/hash",
 	"goroutines.txt": "/debug/pprof/goroutine?debug=1", "heap.txt": "/debug/pprof/heap?debug=1"}
 
-// AddReplicas collects the state of all replicas concurrently, and then asks the best informed replica about the group.
-// replicas maps each replica's name to a client. gateways limits the number of Gateways whose configuration is added.
+// AddReplicas collects the state of all replicas concurrently. It then collects the replica group's state from one of
+// them, preferably one that knows the leader and has no warning about its view. replicas maps each replica's name to a
+// client. gateways limits the number of Gateways whose configuration is added.
 func (b *Bundle) AddReplicas(ctx context.Context, replicas map[string]*client.Client, gateways int) {
 	names := slices.Sorted(maps.Keys(replicas))
 	views := make([]*api.View, len(names))
@@ -43,11 +44,11 @@ func (b *Bundle) AddReplicas(ctx context.Context, replicas map[string]*client.Cl
 		b.add("replicas", nil, fmt.Errorf("%d more replicas were not asked: name them with --server, or run the "+
 			"command for their clusters", others))
 	}
-	b.addGroup(ctx, replicas[names[best]], gateways)
+	b.addGroupState(ctx, replicas[names[best]], gateways)
 }
 
-// addReplica adds the files of one replica. It returns the replica's view without objects, or nil if the replica does
-// not answer.
+// addReplica adds the diagnostics of one replica. It returns the replica's api.View, without the Kubernetes objects, or
+// nil if the replica does not answer.
 func (b *Bundle) addReplica(ctx context.Context, name string, c *client.Client) *api.View {
 	if _, err := c.Get(ctx, c.Servers[0], "/livez"); err != nil {
 		b.add(safePath("replicas", name), nil, err)
@@ -70,7 +71,7 @@ func (b *Bundle) addReplica(ctx context.Context, name string, c *client.Client) 
 	return &v
 }
 
-func (b *Bundle) addGroup(ctx context.Context, c *client.Client, gateways int) {
+func (b *Bundle) addGroupState(ctx context.Context, c *client.Client, gateways int) {
 	problems, err := c.View(ctx, api.Query{OmitLive: true})
 	b.AddJSON("status.json", api.Summarize(problems), err)
 	all, err := c.View(ctx, api.Query{})

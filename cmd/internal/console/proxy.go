@@ -17,13 +17,14 @@ var apiEndpoints = []string{"overview", "search", "graph", "traffic", "certifica
 	"drift", "view"}
 
 // Proxy serves the console on a loopback address, and reads the console's data with the user's credentials. Other users
-// of the machine can reach that port too, so a request for data must carry a secret. The secret is sent in a header,
-// because browsers would send a cookie to every port of the host.
+// of the machine can connect to that address too, so a request for data must carry a secret. The secret is sent in a
+// header rather than a cookie, because browsers would send a cookie to every port of the host.
 type Proxy struct {
 	Secret string
 	// Read fetches an admin API endpoint, as client.Client.Read does. It is called concurrently.
 	Read func(ctx context.Context, page string, into any) error
-	// Flags are added to the commands that the console displays, so that the commands reach the same replicas.
+	// Flags are added to the CLI commands that the console displays, so that those commands connect to the same
+	// replicas as the console.
 	Flags []string
 }
 

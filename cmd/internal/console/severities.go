@@ -9,8 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// WithSeverities adds severities to the conditions, certificates and clusters in a response from an earlier release,
-// because the console does not compute severities itself. It returns any other response unchanged.
+// WithSeverities adds the missing severities to the conditions, certificates and clusters in an admin API response.
+// Replicas of earlier releases send none, and the console does not compute them itself. A response that lacks no
+// severity is returned unchanged.
 func WithSeverities(answer json.RawMessage) json.RawMessage {
 	var tree any
 	decoder := json.NewDecoder(bytes.NewReader(answer))

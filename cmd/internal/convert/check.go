@@ -24,16 +24,17 @@ var supportingKinds = []Kind{
 	{Group: GatewayGroup, Version: "v1", Name: "BackendTLSPolicy", Resource: "backendtlspolicies", Optional: true},
 }
 
-// permissionReasons are the condition reasons that can be false alarms if the input lacks some supporting objects.
+// permissionReasons are the condition reasons that can be false alarms, because the cluster may have a ReferenceGrant
+// or a Namespace label that the input lacks.
 var permissionReasons = []string{"RefNotPermitted", "NotAllowedByListeners", "NotAllowed"}
 
-// parentMismatchReasons are the reasons for which every implementation rejects a route. They apply equally to the
-// original route and to its copy.
+// parentMismatchReasons are the condition reasons for which every Gateway API implementation rejects a route. If the
+// converted route gets one, the original route has it too, so the conversion is not at fault.
 var parentMismatchReasons = []string{"NoMatchingListenerHostname", "NoMatchingParent"}
 
 // validateOutput translates the output as `fleetgate translate` does, and records a finding for each object that an API
-// server or Fleetgate would reject. stream is the output as JSON. sources maps the name of each output object to its
-// notes.
+// server or Fleetgate would reject. stream is the output as JSON. sources maps the name of each output object to the
+// Notes of the input object that it was converted from.
 func (r *Result) validateOutput(in *Input, o Options, stream []byte, sources map[string]*Notes) error {
 	stream, err := appendSupportingObjects(stream, in, sources)
 	if err != nil {
@@ -77,14 +78,15 @@ func (n *Notes) recordBadCondition(kind, what string, bad *api.Condition) {
 	case isTrustBundleMissing(bad):
 		n.Different("", "unless the cluster has that bundle, "+text)
 	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isLoss):
-		// Skip ResolvedRefs if a lost backend was already reported.
+		// Do not report a failed ResolvedRefs condition if the object already has an unconverted field, such as a
+		// backend, that explains it.
 		n.NotConverted("", text)
 	}
 }
 
 // isTrustBundleMissing reports whether a condition is about missing ClusterTrustBundles. If several bundles are
-// missing, the condition names no single cause. No other CA certificate can be missing, though, because the validation
-// assumes that all Secrets and ConfigMaps exist.
+// missing, the condition's Cause names none of them. Any missing CA certificate must be a bundle, though, because
+// validateOutput assumes that all Secrets and ConfigMaps exist.
 func isTrustBundleMissing(bad *api.Condition) bool {
 	return bad.Cause.Kind == "ClusterTrustBundle" || bad.Code == record.CodeReferentNotFound &&
 		(bad.Reason == "InvalidCACertificateRef" || bad.Reason == "NoValidCACertificate")

@@ -40,7 +40,7 @@ type Options struct {
 	GatewayClass   string               // name of Fleetgate's GatewayClass
 	Gateway        types.NamespacedName // the Gateway to create for Ingresses
 	IngressClasses []string             // the classes to convert; if empty, ingress-nginx's classes
-	ConfigMap      types.NamespacedName // ingress-nginx's ConfigMap; if zero, it is found by labels or name
+	ConfigMap      types.NamespacedName // ingress-nginx's ConfigMap; if zero, it is searched for in the input
 	// DefaultCertificate is the NAMESPACE/NAME of the Secret for hosts without a certificate. If it is empty, the
 	// default certificate of ingress-nginx is used.
 	DefaultCertificate string
@@ -60,7 +60,7 @@ func (p Progress) Step(stage string, done, total int) {
 // Run converts the input. The same objects give the same result, in whatever order they were read.
 func Run(in *Input, o Options, origins ...Origin) (*Result, error) {
 	out := &Result{}
-	for _, file := range in.templates {
+	for _, file := range in.helmTemplateFiles {
 		out.NotesForSubject(file).NotConverted("", "it is a template of a chart. Convert the output of helm template")
 	}
 	for _, file := range in.encryptedFiles {

@@ -23,13 +23,13 @@ import (
 type Object struct {
 	*unstructured.Unstructured
 	Source      string // FILE:LINE, or "" for an object read from a cluster
-	Uncertainty string // why the object may differ in the cluster, and the remedy; usually ""
+	Uncertainty string // why the cluster's version may differ from this one, and what to do; usually ""
 }
 
 // String returns KIND NAMESPACE/NAME.
-func (o Object) String() string { return nameOf(o.Unstructured) }
+func (o Object) String() string { return kindAndName(o.Unstructured) }
 
-func nameOf(u *unstructured.Unstructured) string {
+func kindAndName(u *unstructured.Unstructured) string {
 	return u.GetKind() + " " + strings.TrimPrefix(u.GetNamespace()+"/"+u.GetName(), "/")
 }
 
@@ -44,9 +44,9 @@ func (o Object) Decode(into any) error {
 
 // Input holds the objects to convert and the objects that they refer to. Its Secrets have keys, but no values.
 type Input struct {
-	objects        map[schema.GroupKind][]Object // sorted by namespace and name
-	templates      []string                      // Helm template files that may declare objects to convert
-	encryptedFiles []string                      // files that git-crypt has encrypted
+	objects           map[schema.GroupKind][]Object // sorted by namespace and name
+	helmTemplateFiles []string                      // Helm template files that may declare objects to convert
+	encryptedFiles    []string                      // files that git-crypt has encrypted
 }
 
 // All returns the objects of a kind, sorted by namespace and name.
@@ -95,7 +95,7 @@ func FromFiles(files gitops.Files, namespace string, kinds []Kind) (*Input, erro
 	}
 	in := newInput(objects)
 	in.encryptedFiles = contents.Encrypted
-	in.templates = slices.DeleteFunc(contents.Templates, func(file string) bool {
+	in.helmTemplateFiles = slices.DeleteFunc(contents.Templates, func(file string) bool {
 		return !slices.ContainsFunc(kinds, func(k Kind) bool {
 			return k.Group != "" && !k.Optional && bytes.Contains(files[file].Data, []byte("kind: "+k.Name))
 		})
@@ -162,8 +162,8 @@ func newInput(objects []Object) *Input {
 	return in
 }
 
-// redactSecret removes a Secret's values, so that no origin can print them. It also removes the annotations, which may
-// hold a copy of the values.
+// redactSecret removes a Secret's values, so that no converter can print them. It also removes the annotations, which
+// may hold a copy of the values.
 func redactSecret(secret Object) {
 	keys := Map{}
 	for _, field := range []string{"data", "stringData"} {

@@ -42,8 +42,8 @@ func Copy(o Object) *unstructured.Unstructured {
 	return u
 }
 
-// ownerKeyPrefixes are the prefixes of the labels and annotations by which deployment tools recognize their objects. A
-// tool may delete a copy that keeps these keys.
+// ownerKeyPrefixes are the prefixes of the labels and annotations by which deployment tools recognize their objects. If
+// a converted object kept these keys, the tool might prune it as one of its own.
 var ownerKeyPrefixes = []string{"kubectl.kubernetes.io/", "meta.helm.sh/", "helm.sh/", "app.kubernetes.io/managed-by",
 	"argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance", "app.kubernetes.io/instance",
 	"kustomize.toolkit.fluxcd.io/name", "helm.toolkit.fluxcd.io/name", "objectset.rio.cattle.io/", "kapp.k14s.io/"}
@@ -62,7 +62,7 @@ func WithoutOwnerKeys(all map[string]string) map[string]string {
 
 var invalidNameChars = regexp.MustCompile(`[^a-z0-9]+`)
 
-// Name joins parts into a DNS label. If the label is too long, its end is replaced by a hash.
+// Name joins parts into a DNS label. If the label is too long, its end is replaced by a hash of all the parts.
 func Name(parts ...string) string {
 	const longest, hashed = 63, 8
 	whole := strings.Join(parts, "-")

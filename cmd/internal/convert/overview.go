@@ -17,49 +17,50 @@ const ScreenRows = 40
 
 const (
 	screenWidth     = 120
-	minUrgentRows   = 9   // reserved for urgent findings, however long the earlier sections are
+	minUrgentRows   = 9   // reserved for the "Check before you apply" section
 	maxNamedObjects = 2   // objects listed by name for each cause
 	maxCauseLength  = 330 // in characters; the full report has the whole text
 )
 
-// cause groups the findings that have the same message, apart from names and numbers.
-type cause struct {
-	first          Finding
+// findingGroup groups the findings that have the same message, apart from names and numbers.
+type findingGroup struct {
+	firstFinding   Finding
 	objects        []string
 	deniesAllHosts bool // the cause denies all requests to a Gateway
 	portCount      int  // number of findings whose field is a port
 }
 
-// impact returns the number of affected objects, by which the causes of a section are sorted.
-func (c *cause) impact() int {
+// impact returns the value by which the causes of a section are sorted: the number of affected objects, or math.MaxInt
+// if the cause denies all hosts.
+func (c *findingGroup) impact() int {
 	if c.deniesAllHosts {
 		return math.MaxInt
 	}
 	return len(c.objects)
 }
 
-func (c *cause) add(f Finding) {
+func (c *findingGroup) add(f Finding) {
 	if len(c.objects) == 0 || c.objects[len(c.objects)-1] != f.Object {
 		c.objects = append(c.objects, f.Object)
 	}
-	if portNumber.MatchString(f.Field) {
+	if portNumberPattern.MatchString(f.Field) {
 		c.portCount++
 	}
 }
 
-// section groups the causes that have the same consequence. Causes that affect all hosts come first, followed by the
-// most common causes.
-type section struct {
+// overviewSection is a titled part of the overview. It lists the causes that have the same consequence, such as denied
+// requests. Causes that affect all hosts come first, followed by those that affect the most objects.
+type overviewSection struct {
 	title   string
-	causes  []*cause
+	causes  []*findingGroup
 	minRows int // rows that earlier sections must leave free for this section's causes
 }
 
 var (
-	// variableWords matches the words that name a host, a path, an object, a value or a number.
-	variableWords = regexp.MustCompile(`"[^"]*"|\S*(?:[/\d]|\w\.\w)\S*`)
-	listIndex     = regexp.MustCompile(`\[[^\]]*\]`)
-	portNumber    = regexp.MustCompile(`^\d+$`)
+	// variableWordPattern matches the words that name a host, a path, an object, a value or a number.
+	variableWordPattern = regexp.MustCompile(`"[^"]*"|\S*(?:[/\d]|\w\.\w)\S*`)
+	listIndexPattern    = regexp.MustCompile(`\[[^\]]*\]`)
+	portNumberPattern   = regexp.MustCompile(`^\d+$`)
 )
 
 // causeKey returns a string that is the same for all findings of one cause.
@@ -69,56 +70,57 @@ func causeKey(f Finding) string {
 	if named && kind != "default:" {
 		message = strings.ReplaceAll(message, name, "")
 	}
-	kind = portNumber.ReplaceAllString(kind, "0")
-	return listIndex.ReplaceAllString(kind, "") + ": " + variableWords.ReplaceAllString(message, "")
+	kind = portNumberPattern.ReplaceAllString(kind, "0")
+	return listIndexPattern.ReplaceAllString(kind, "") + ": " + variableWordPattern.ReplaceAllString(message, "")
 }
 
-// sections groups the findings that the user must know about. An object whose requests are denied is listed under the
-// findings that caused the denial. Findings about defaults are omitted unless withDefaults is set.
-func (r *Result) sections(withDefaults bool) []*section {
-	denied := &section{title: "Denied: requests get 403 until you edit the AccessPolicies with the annotation " +
+// sections groups the findings that the user must know about into the sections of the overview. An object whose
+// requests are denied is listed under the findings that caused the denial. Findings about defaults that differ in
+// Fleetgate are omitted unless withDefaults is set.
+func (r *Result) sections(withDefaults bool) []*overviewSection {
+	denied := &overviewSection{title: "Denied: requests get 403 until you edit the AccessPolicies with the annotation " +
 		ReviewAnnotation}
-	lost, different := &section{title: "Not converted"}, &section{title: "Converted with a difference"}
-	urgent := &section{title: "Check before you apply", minRows: minUrgentRows}
+	lost, different := &overviewSection{title: "Not converted"}, &overviewSection{title: "Converted with a difference"}
+	urgent := &overviewSection{title: "Check before you apply", minRows: minUrgentRows}
 	explained, allHosts := map[string]bool{}, map[string]bool{}
 	for _, f := range r.Findings {
 		explained[f.Object] = explained[f.Object] || f.Denies
 		allHosts[f.Object] = allHosts[f.Object] || f.deniesAllHosts
 	}
-	known := map[*section]map[string]*cause{denied: {}, lost: {}, urgent: {}, different: {}}
+	known := map[*overviewSection]map[string]*findingGroup{denied: {}, lost: {}, urgent: {}, different: {}}
 	for _, f := range r.Findings {
-		s := map[Verdict]*section{NotConverted: lost, Different: different}[f.Verdict]
+		s := map[Verdict]*overviewSection{NotConverted: lost, Different: different}[f.Verdict]
 		if f.Denies || f.Verdict == Denied && !explained[f.Object] {
 			s = denied
 		} else if f.urgent {
 			s = urgent
 		}
-		if s == nil || f.isDefault && !withDefaults {
+		if s == nil || f.isAboutDefault && !withDefaults {
 			continue
 		}
 		wide := s == denied && allHosts[f.Object]
 		key := fmt.Sprint(wide, causeKey(f))
 		if known[s][key] == nil {
-			known[s][key] = &cause{first: f, deniesAllHosts: wide}
+			known[s][key] = &findingGroup{firstFinding: f, deniesAllHosts: wide}
 			s.causes = append(s.causes, known[s][key])
 		}
 		known[s][key].add(f)
 	}
-	all := slices.DeleteFunc([]*section{denied, lost, urgent, different},
-		func(s *section) bool { return s.causes == nil })
+	all := slices.DeleteFunc([]*overviewSection{denied, lost, urgent, different},
+		func(s *overviewSection) bool { return s.causes == nil })
 	for _, s := range all {
-		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(b.impact(), a.impact()) })
+		slices.SortStableFunc(s.causes, func(a, b *findingGroup) int { return cmp.Compare(b.impact(), a.impact()) })
 	}
 	return all
 }
 
 // rows formats a cause and the objects that it affects as terminal rows.
-func (c *cause) rows() []string {
+func (c *findingGroup) rows() []string {
 	objects := strings.Join(c.objects[:min(len(c.objects), maxNamedObjects)], ", ")
 	if more := len(c.objects) - maxNamedObjects; more > 0 {
 		objects += fmt.Sprintf(" and %d more", more)
 	}
-	first := c.first
+	first := c.firstFinding
 	if c.portCount > 1 {
 		first.Field += fmt.Sprintf(" and %d more", c.portCount-1)
 	}
@@ -153,7 +155,7 @@ func truncate(text string, most int) string {
 func (r *Result) defaultsRows() []string {
 	var names []string
 	for _, f := range r.Findings {
-		if f.isDefault {
+		if f.isAboutDefault {
 			names = append(names, strings.TrimPrefix(f.Field, "default: "))
 		}
 	}
@@ -165,7 +167,7 @@ func (r *Result) defaultsRows() []string {
 
 // reservedRows returns the number of rows that a section needs for its title, its first causes, and the count of
 // omitted causes.
-func (s *section) reservedRows() int {
+func (s *overviewSection) reservedRows() int {
 	rows := 0
 	for _, c := range s.causes[:min(len(s.causes), s.minRows)] {
 		rows += len(c.rows())
@@ -173,9 +175,9 @@ func (s *section) reservedRows() int {
 	return 2 + min(rows, s.minRows)
 }
 
-// WriteOverview summarizes the denials, losses and differences by cause, with the number of affected objects. It writes
-// at most maxRows rows, and counts the causes that it omits. It explains the differing defaults only if maxRows is
-// math.MaxInt.
+// WriteOverview summarizes the denied, unconverted and differently converted settings by cause, with the number of
+// affected objects. It writes at most maxRows rows, and says how many causes it omits. Defaults that differ in
+// Fleetgate are only named, unless maxRows is math.MaxInt.
 func (r *Result) WriteOverview(to io.Writer, maxRows int) error {
 	var rows, usual []string
 	if maxRows < math.MaxInt {

@@ -21,8 +21,8 @@ type Namer func(kind, namespace string, parts ...string) string
 // conflict.
 type PortPolicies map[Port]Map
 
-// Of returns the spec of a port's policy, so that the caller can add fields. The first call for a port adds the policy
-// to the output.
+// Of returns the spec of a port's TrafficPolicy, so that the caller can add fields. The first call for a port adds the
+// policy to the output.
 func (all PortPolicies) Of(p Port, from *Notes, name Namer) Map {
 	if all[p] == nil {
 		all[p] = Map{"targetRefs": []Map{p.Target()}}

@@ -22,23 +22,23 @@ func (r *Result) render(in *Input, options Options) error {
 	sources := map[string]*Notes{}
 	for i, o := range r.outputs {
 		options.Progress.Step("writing manifests", i, len(r.outputs))
-		name := nameOf(o.Unstructured)
+		name := kindAndName(o.Unstructured)
 		switch {
 		case o.GetKind() == "Secret":
 			return fmt.Errorf("the output would contain %s, which is a bug. Report it", name)
 		case sources[name] != nil:
 			return fmt.Errorf("the output would contain %s twice. Rename %s, or convert one origin at a time with "+
-				"--from", name, o.from.object)
+				"--from", name, o.sourceNotes.object)
 		}
-		asJSON, asYAML, err := marshal(o.Object)
+		asJSON, asYAML, err := marshalJSONAndYAML(o.Object)
 		if err != nil {
 			return fmt.Errorf("writing %s: %w", name, err)
 		}
 		r.Manifests = append(r.Manifests, "---\n"...)
-		if o.from != last {
-			r.Manifests = fmt.Appendf(r.Manifests, "# From %s\n", escapeComment(o.from.object))
+		if o.sourceNotes != last {
+			r.Manifests = fmt.Appendf(r.Manifests, "# From %s\n", escapeComment(o.sourceNotes.object))
 		}
-		r.Manifests, last, sources[name] = append(r.Manifests, asYAML...), o.from, o.from
+		r.Manifests, last, sources[name] = append(r.Manifests, asYAML...), o.sourceNotes, o.sourceNotes
 		stream = append(append(stream, asJSON...), "\n---\n"...)
 	}
 	options.Progress.Step("checking manifests", 0, len(r.outputs))
@@ -56,7 +56,7 @@ func escapeComment(text string) string {
 	return strings.Trim(fmt.Sprintf("%+q", escape.Line(text)), `"`)
 }
 
-func marshal(object Map) (asJSON, asYAML []byte, err error) {
+func marshalJSONAndYAML(object Map) (asJSON, asYAML []byte, err error) {
 	plain, err := plainValue(object)
 	if err != nil {
 		return nil, nil, err
@@ -75,7 +75,8 @@ func marshal(object Map) (asJSON, asYAML []byte, err error) {
 	return asJSON, out.Bytes(), err
 }
 
-// plainValue converts a value to integers and the types of decoded JSON. It drops null fields.
+// plainValue converts a value so that it consists only of maps, slices, strings, booleans, numbers and nil. It drops
+// null fields.
 func plainValue(value any) (any, error) {
 	switch v := value.(type) {
 	case nil, string, bool, int, int64, json.Number:
@@ -132,13 +133,13 @@ func plainMap(fields Map) (any, error) {
 	return out, nil
 }
 
-// firstKeys are written before all other keys, in this order. The remaining keys are sorted.
-var firstKeys = []string{"apiVersion", "group", "kind", "metadata", "name", "namespace", "sectionName", "labels",
+// leadingYAMLKeys are written before all other keys, in this order. The remaining keys are sorted.
+var leadingYAMLKeys = []string{"apiVersion", "group", "kind", "metadata", "name", "namespace", "sectionName", "labels",
 	"type", "gatewayClassName", "parentRef", "parentRefs", "targetRefs", "hostname", "hostnames", "protocol", "scheme",
 	"matches", "path", "filters", "backendRefs", "port", "requests", "per"}
 
 func compareKeys(a, b string) int {
-	rank := func(key string) uint { return uint(slices.Index(firstKeys, key)) } // -1 (not found) sorts last
+	rank := func(key string) uint { return uint(slices.Index(leadingYAMLKeys, key)) } // -1 (not found) sorts last
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a, b))
 }
 
@@ -170,16 +171,16 @@ func yamlNode(key string, value any) *yaml.Node {
 	return n
 }
 
-// yaml11NonString matches the strings that kubectl, which reads YAML 1.1, parses as a boolean, a number or a merge key.
-var yaml11NonString = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
+// yaml11NonStringPattern matches the strings that kubectl, which reads YAML 1.1, parses as a boolean, a number or a merge key.
+var yaml11NonStringPattern = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
 
-// yaml11FirstChars holds the characters with which a match of yaml11NonString can start. Checking them first lets most
+// yaml11FirstChars holds the characters with which a match of yaml11NonStringPattern can start. Checking them first lets most
 // strings skip the regular expression.
 const yaml11FirstChars = "yYnNoO<=-+0123456789"
 
 func stringNode(s string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
-	if len(s) > 0 && strings.Contains(yaml11FirstChars, s[:1]) && yaml11NonString.MatchString(s) ||
+	if len(s) > 0 && strings.Contains(yaml11FirstChars, s[:1]) && yaml11NonStringPattern.MatchString(s) ||
 		escape.Text(s) != s {
 		n.Style = yaml.DoubleQuotedStyle
 	}

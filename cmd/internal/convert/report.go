@@ -15,7 +15,7 @@ import (
 // Verdict is the outcome of converting one field.
 type Verdict string
 
-// The verdicts. The last two make a conversion incomplete.
+// The verdicts. NotConverted and Denied make a conversion incomplete.
 const (
 	Exact        Verdict = "exact"
 	Different    Verdict = "different"
@@ -34,11 +34,11 @@ type Finding struct {
 	Field   string  `json:"field,omitempty"`  // empty for the whole object
 	Verdict Verdict `json:"verdict"`
 	Message string  `json:"message,omitempty"` // how the behavior differs, or what to do
-	Denies  bool    `json:"denies,omitempty"`  // the finding causes its object's Denied verdict
+	Denies  bool    `json:"denies,omitempty"`  // the object's requests are denied because of this finding
 
 	urgent         bool // the overview shows the finding before all other differences
 	deniesAllHosts bool // the finding denies all requests to a Gateway
-	isDefault      bool // every conversion has the finding, so a short overview only names it
+	isAboutDefault bool // it is about a default that always differs; a short overview only names it
 }
 
 func (f Finding) isLoss() bool { return f.Verdict == NotConverted || f.Verdict == Denied }
@@ -61,7 +61,7 @@ type Result struct {
 // outputObject is a generated object, together with the notes of the object that it was converted from.
 type outputObject struct {
 	*unstructured.Unstructured
-	from *Notes
+	sourceNotes *Notes
 }
 
 // Notes collects the findings about one input object, and the output objects generated from it.
@@ -121,20 +121,21 @@ func (n *Notes) RetractExact(field string) {
 // Different records that a field is converted, and how its effect differs.
 func (n *Notes) Different(field, how string) { n.Record(field, Different, how) }
 
-// Warn is like Different, for a difference that changes which clients are served. The overview shows it first.
+// Warn is like Different, for a difference that changes which clients are served. The overview shows it before the
+// other differences.
 func (n *Notes) Warn(field, how string) {
 	n.record(Finding{Field: field, Verdict: Different, Message: how, urgent: true})
 }
 
 // DifferentDefault is like Different, for a default that differs in every conversion.
 func (n *Notes) DifferentDefault(field, how string) {
-	n.record(Finding{Field: field, Verdict: Different, Message: how, isDefault: true})
+	n.record(Finding{Field: field, Verdict: Different, Message: how, isAboutDefault: true})
 }
 
 // NoEffect records why a field needs no conversion.
 func (n *Notes) NoEffect(field, why string) { n.Record(field, NoEffect, why) }
 
-// NotConverted records that a field is lost, and what the user can do.
+// NotConverted records that a field is not converted, and what the user can do.
 func (n *Notes) NotConverted(field, remedy string) { n.Record(field, NotConverted, remedy) }
 
 // LostRestriction is like NotConverted, for a field that may restrict access. The caller must also call Deny.
@@ -145,24 +146,24 @@ func (n *Notes) LostRestriction(field, remedy string) {
 // Deny adds an AccessPolicy that denies all requests. Without targets, the policy applies to the rules that refer to
 // it.
 func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
-	n.Record("", Denied, n.addDenial(namespace, name, why, targets)+orPublicAdvice)
+	n.Record("", Denied, n.addDenyAllPolicy(namespace, name, why, targets)+orPublicAdvice)
 }
 
-// DenyGateway is like Deny, for all hosts of a Gateway. hasChecks means that the policy replaces access checks that the
-// user must restore.
+// DenyGateway is like Deny, for all hosts of a Gateway. hasChecks means that the original Gateway has access checks
+// that the user must restore, so the report advises against public: true.
 func (n *Notes) DenyGateway(namespace, name, why string, hasChecks bool, gateway Map) {
 	advice := orPublicAdvice
 	if hasChecks {
 		advice = ". Do not write public: true, which would drop the addresses and values that the Gateway refuses"
 	}
-	message := n.addDenial(namespace, name, why, []Map{gateway}) + advice
+	message := n.addDenyAllPolicy(namespace, name, why, []Map{gateway}) + advice
 	n.record(Finding{Verdict: Denied, Message: message, deniesAllHosts: true})
 }
 
 const orPublicAdvice = ", or with public: true"
 
-// addDenial adds an AccessPolicy that denies all requests, and returns the message for the report.
-func (n *Notes) addDenial(namespace, name, why string, targets []Map) string {
+// addDenyAllPolicy adds an AccessPolicy that denies all requests, and returns the message for the report.
+func (n *Notes) addDenyAllPolicy(namespace, name, why string, targets []Map) string {
 	spec := Map{"addresses": Map{"deny": []string{"0.0.0.0/0", "::/0"}}}
 	if len(targets) > 0 {
 		spec["targetRefs"] = targets
@@ -171,7 +172,7 @@ func (n *Notes) addDenial(namespace, name, why string, targets []Map) string {
 	policy.SetAnnotations(map[string]string{ReviewAnnotation: why})
 	n.Add(policy)
 	return fmt.Sprintf("%s. %s denies all requests until you replace its spec with the checks that you need", why,
-		nameOf(policy))
+		kindAndName(policy))
 }
 
 // Complete reports whether everything was converted.

@@ -1,5 +1,6 @@
-// Package crashlog detects when an Envoy crashes or hangs, and keeps a list of the crashes, which the next Envoy
-// reports through its bootstrap. Envoy is restarted inside its container, so Kubernetes does not count the restarts.
+// Package crashlog detects when an Envoy crashes or hangs, and keeps a list of the crashes. The list goes into the
+// bootstrap file of the restarted Envoy, which reports it to the control plane. Kubernetes does not count these
+// restarts, because they happen inside the running container.
 package crashlog
 
 import (
@@ -19,14 +20,14 @@ import (
 
 // Log holds the crashes of the Envoys of one pod. The zero value is empty, and is kept only in memory.
 type Log struct {
-	file string
+	path string
 
 	mu    sync.Mutex
-	state state
+	state savedState
 }
 
-// state is the content of the file.
-type state struct {
+// savedState is the content of the crash log's file.
+type savedState struct {
 	Crashes *xds.Crashes `json:"crashes,omitempty"`
 	// Boot is the node's boot ID while a process has the log open. It is "" after Close.
 	Boot string `json:"boot,omitempty"`
@@ -35,7 +36,7 @@ type state struct {
 // Open reads the log from a file, or starts a new log. If the previous process did not close the log and the node has
 // not rebooted, the container was killed together with Envoy. Open records that as a crash.
 func Open(file string) (*Log, error) {
-	l := &Log{file: file}
+	l := &Log{path: file}
 	if b, err := os.ReadFile(file); err == nil && json.Unmarshal(b, &l.state) != nil || !l.state.Crashes.Valid() {
 		l.state.Crashes = nil
 	}
@@ -59,8 +60,8 @@ func (l *Log) Close() error {
 	return l.save()
 }
 
-// recordExit records that Envoy exited without being asked to. reason is the error from the process or from
-// watchForHang. If the file cannot be written, Crashes still returns the crash.
+// recordExit records that Envoy exited without being asked to. The reason is the process's exit error, or the error
+// from watchForHang. If the file cannot be written, Crashes still returns the crash.
 func (l *Log) recordExit(reason error, lived time.Duration) error {
 	crash := xds.Crash{Cause: "exit status 0", Hung: errors.As(reason, new(hangError)), Uptime: int64(lived.Seconds())}
 	if reason != nil {
@@ -80,14 +81,14 @@ func (l *Log) add(crash xds.Crash) {
 }
 
 func (l *Log) save() error {
-	if l.file == "" {
+	if l.path == "" {
 		return nil
 	}
 	b, err := json.Marshal(l.state)
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteUnsynced(l.file, b, 0o644)
+	return atomicfile.WriteUnsynced(l.path, b, 0o644)
 }
 
 // Crashes returns the recorded crashes, or nil if there are none. The caller must not modify the result.

@@ -76,7 +76,7 @@ func TestHangIsToldFromWork(t *testing.T) {
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
-			err := l.watch(ctx, func(context.Context) bool { return c.answers }, c.cpu)
+			err := l.probeUntilHang(ctx, func(context.Context) bool { return c.answers }, c.cpu)
 			if time.Since(began) != c.want || (err == nil) != c.answers {
 				t.Errorf("%s: %v after %v", c.name, err, time.Since(began))
 			}

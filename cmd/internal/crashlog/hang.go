@@ -13,10 +13,11 @@ import (
 )
 
 // Envoy's main thread serves the admin interface, and also loads the configuration, which can take minutes on a slow
-// node. An Envoy that does not respond therefore counts as hung only if that thread is idle, or stays busy for much
-// longer than loading takes. Envoy's own watchdog covers the worker threads (see xds.Bootstrap).
+// node. An Envoy whose admin interface does not respond therefore counts as hung only if that thread uses no CPU time,
+// or stays busy for much longer than loading takes. Envoy's own watchdog covers the worker threads (see xds.Bootstrap).
 //
-// The limits count probes instead of seconds, so that a pause of the whole machine does not kill Envoy.
+// The limits count unanswered probes instead of seconds, so that a pause of the whole machine is not mistaken for a
+// hang.
 const (
 	probeInterval = 5 * time.Second
 	maxIdleProbes = 12 // a minute
@@ -37,13 +38,13 @@ func (l *Log) watchForHang(ctx context.Context, pid int, socket string) error {
 	if len(socket) > maxSocketPathLen { // the socket cannot be dialed, so a failed probe would mean nothing
 		return nil
 	}
-	return l.watch(ctx, func(ctx context.Context) bool { return adminResponds(ctx, admin) },
-		func() string { return mainThreadTime(pid) })
+	return l.probeUntilHang(ctx, func(ctx context.Context) bool { return adminResponds(ctx, admin) },
+		func() string { return mainThreadCPUTime(pid) })
 }
 
-// watch implements watchForHang. cpu returns a value that changes while the main thread is busy, or "" if the CPU time
-// is unknown.
-func (l *Log) watch(ctx context.Context, answers func(context.Context) bool, cpu func() string) error {
+// probeUntilHang probes Envoy until it hangs or ctx ends. The first function sends one probe, and reports whether Envoy
+// responded. The second returns the CPU time of Envoy's main thread, or "" if that is unknown.
+func (l *Log) probeUntilHang(ctx context.Context, answers func(context.Context) bool, cpu func() string) error {
 	limit := maxBusyProbes << l.countHangs()
 	for silent, idle, used := 0, 0, ""; ctx.Err() == nil; {
 		probe, cancel := context.WithTimeout(ctx, probeInterval)
@@ -95,8 +96,8 @@ func adminResponds(ctx context.Context, admin http.RoundTripper) bool {
 	return true
 }
 
-// mainThreadTime returns the utime and stime fields of proc_pid_stat(5) for the main thread, or "" without procfs.
-func mainThreadTime(pid int) string {
+// mainThreadCPUTime returns the utime and stime fields of proc_pid_stat(5) for the main thread, or "" without procfs.
+func mainThreadCPUTime(pid int) string {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/stat", pid))
 	fields := bytes.Fields(b[bytes.LastIndexByte(b, ')')+1:])
 	if len(fields) < 13 {

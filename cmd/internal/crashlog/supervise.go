@@ -15,7 +15,8 @@ import (
 const BootstrapFile = "bootstrap.json"
 
 // Supervise writes an Envoy's bootstrap file, and arranges for the process to be stopped if it hangs. After each crash,
-// it rewrites the file, and calls failed if that fails.
+// it records the crash and rewrites the bootstrap file to include it. An error in either step goes to the given
+// callback.
 func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, failed func(error)) error {
 	write := func() error {
 		c.Crashes = l.Crashes()

@@ -10,8 +10,9 @@ import (
 	"unicode/utf8"
 )
 
-// Text escapes the control characters in s other than newline and tab, the characters that change the direction of
-// text, and invalid bytes. Characters are escaped as in JSON, so that a JSON log keeps its meaning.
+// Text escapes invalid bytes, the characters that change the direction of text, and all control characters except
+// newline and tab. It uses JSON's \u notation for characters, so that escaping a JSON log line does not change its
+// decoded value.
 func Text(s string) string {
 	var b strings.Builder
 	for s != "" {
@@ -33,20 +34,20 @@ func Text(s string) string {
 func Line(s string) string { return Text(strings.Join(strings.Fields(s), " ")) }
 
 // Writer returns a writer that passes all text through Text. Each write must consist of whole characters.
-func Writer(w io.Writer) io.Writer { return writer{Exact(w)} }
+func Writer(w io.Writer) io.Writer { return escapingWriter{Exact(w)} }
 
-// Exact returns the unescaped writer that Writer wrapped, for output that programs read. It returns any other writer
-// unchanged.
+// Exact undoes Writer: it returns the underlying writer, which does not escape, for output that programs read. It
+// returns any other writer unchanged.
 func Exact(w io.Writer) io.Writer {
-	if escaping, ok := w.(writer); ok {
+	if escaping, ok := w.(escapingWriter); ok {
 		return escaping.dst
 	}
 	return w
 }
 
-type writer struct{ dst io.Writer }
+type escapingWriter struct{ dst io.Writer }
 
-func (w writer) Write(b []byte) (int, error) {
+func (w escapingWriter) Write(b []byte) (int, error) {
 	if _, err := io.WriteString(w.dst, Text(string(b))); err != nil {
 		return 0, err
 	}

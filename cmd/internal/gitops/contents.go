@@ -19,19 +19,20 @@ type Contents struct {
 	Objects  []member.Object     // the valid objects, as directory.Decode returns them
 	Problems []member.Problem    // sorted by file and line
 	Refused  map[member.Ref]bool // objects that are declared, but are invalid or in Deferred
-	// Places maps each object in Objects to its file and line. It omits namespaces that are used but not declared.
-	Places       map[member.Ref]string
-	Experimental []member.Ref       // objects that only the CRDs of the experimental channel accept
-	Policies     []manifest.Skipped // policies of other implementations; their problems are in Problems
-	Deferred     []Deferred
-	Unrendered   []Unrendered
+	// SourcePositions maps each object in Objects to the FILE:LINE of its declaration. It omits namespaces that are
+	// used but not declared.
+	SourcePositions map[member.Ref]string
+	Experimental    []member.Ref       // objects that only the CRDs of the experimental channel accept
+	ForeignPolicies []manifest.Skipped // policies of other implementations; their problems are in Problems
+	Deferred        []Deferred
+	Unrendered      []Unrendered
 
 	SkippedKinds map[string]int // number of skipped objects of each unrelated kind
 	SkippedFiles []string       // files that are not manifests
 	Charts       int            // number of Helm charts that the manifests install
 
-	creators      []creator
-	fluxVariables bool // Flux may substitute variables in the manifests
+	creators             []objectCreator
+	mayHaveFluxVariables bool // Flux may substitute variables in the manifests
 }
 
 // Deferred is an object that is complete only after a tool has decrypted it, patched it, or substituted its variables.
@@ -50,31 +51,32 @@ type Unrendered struct {
 // loader builds Contents.
 type loader struct {
 	Contents
-	layout    *layout
-	namespace string
-	seen      map[string]bool // hashes of the objects loaded so far
+	layout           *repoLayout
+	defaultNamespace string
+	seenHashes       map[string]bool // hashes of the objects loaded so far
 }
 
-// Load parses and validates the files. namespace applies to objects that get no namespace otherwise; "" means
-// "default".
+// Load parses and validates the files. The argument is the namespace for objects that get none from their manifest,
+// kustomize or Flux; "" means "default".
 func (files Files) Load(namespace string) *Contents {
-	l := &loader{layout: newLayout(files), namespace: namespace, seen: map[string]bool{},
+	l := &loader{layout: newLayout(files), defaultNamespace: namespace, seenHashes: map[string]bool{},
 		Contents: Contents{Refused: map[member.Ref]bool{}, SkippedKinds: map[string]int{},
-			Places: map[member.Ref]string{}}}
-	l.fluxVariables = l.layout.usesFlux
+			SourcePositions: map[member.Ref]string{}}}
+	l.mayHaveFluxVariables = l.layout.usesFlux
 	parsed := map[string]manifest.File{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if file, ok := l.load(name, files[name]); ok {
 			parsed[name] = file
 			for _, e := range file.Entries {
-				l.Places[e.Ref] = cmp.Or(l.Places[e.Ref], fmt.Sprintf("%s:%d", name, e.Line))
+				l.SourcePositions[e.Ref] = cmp.Or(l.SourcePositions[e.Ref], fmt.Sprintf("%s:%d", name, e.Line))
 			}
 		} else {
 			l.SkippedFiles = append(l.SkippedFiles, name)
 		}
 	}
 	l.Objects, l.Problems = directory.Merge(parsed)
-	l.Problems = slices.Compact(l.Problems) // a kustomize base repeats its problems for each of its namespaces
+	// a kustomize base is parsed once for each target namespace, which repeats its problems
+	l.Problems = slices.Compact(l.Problems)
 	return &l.Contents
 }
 
@@ -86,9 +88,9 @@ func (l *loader) load(name string, f File) (manifest.File, bool) {
 		return manifest.File{Problems: []member.Problem{manifest.TooLarge(name, manifest.MaxFile)}}, true
 	case hasKustomizationName(path) && l.layout.kustomizations[filepath.Dir(path)] != nil:
 		l.addKustomization(name, filepath.Dir(path))
-	case !f.Found:
+	case !f.FoundInDirectory:
 		return l.parse(name, f)
-	case l.layout.isTemplate(path):
+	case l.layout.isChartTemplate(path):
 		if bytes.Contains(f.Data, []byte("gateway.networking.")) || bytes.Contains(f.Data, []byte("parentRefs")) {
 			l.Unrendered = append(l.Unrendered, Unrendered{name,
 				"it is a template of a chart: check the output of helm template"})
@@ -102,10 +104,10 @@ func (l *loader) load(name string, f File) (manifest.File, bool) {
 // parse parses a file once for each namespace that its objects are placed in.
 func (l *loader) parse(name string, f File) (all manifest.File, isManifest bool) {
 	path := absPath(name)
-	listed := !f.Found || len(l.layout.includers[path]) > 0
-	placed := l.layout.placementsOf(path)
+	listed := !f.FoundInDirectory || len(l.layout.includers[path]) > 0
+	placed := l.layout.targetNamespacesOf(path)
 	for _, namespace := range placed.namespaces() {
-		file := manifest.Options{Namespace: cmp.Or(namespace, l.namespace), Override: namespace != "",
+		file := manifest.Options{Namespace: cmp.Or(namespace, l.defaultNamespace), Override: namespace != "",
 			Kustomize: len(l.layout.includersOf(path)) > 0}.Parse(name, f.Data)
 		if !listed && (file.Foreign || file.Broken && !mayBeManifest(f.Data)) {
 			return all, false
@@ -119,12 +121,12 @@ func (l *loader) parse(name string, f File) (all manifest.File, isManifest bool)
 
 // mayBeManifest guesses whether unparsable text was meant as a manifest. Zero bytes are a sign of UTF-16.
 func mayBeManifest(text []byte) bool {
-	return bytes.Contains(text, []byte("apiVersion")) || routingKinds.Match(text) || bytes.Contains(text, []byte{0})
+	return bytes.Contains(text, []byte("apiVersion")) || routingKindRegexp.Match(text) || bytes.Contains(text, []byte{0})
 }
 
-// deferPatched moves the routes that a kustomization in one of dirs patches from entries to Deferred. Without its
-// patched hostnames or parents, a base's route would seem to be unattached, or to conflict with the route of another
-// overlay.
+// deferPatched returns the entries without the routes that a kustomization in one of the directories may patch, and
+// adds those routes to Deferred. Without its patched hostnames or parents, a route from a kustomize base would seem to
+// be unattached, or to conflict with the route of another overlay.
 func (l *loader) deferPatched(name string, entries []manifest.Entry, dirs []string) []manifest.Entry {
 	return slices.DeleteFunc(entries, func(e manifest.Entry) bool {
 		if !strings.HasSuffix(e.Ref.Kind, "Route") || !l.layout.isPatched(e.Ref, dirs) {
@@ -137,14 +139,14 @@ func (l *loader) deferPatched(name string, entries []manifest.Entry, dirs []stri
 	})
 }
 
-// dropDuplicates removes the objects that were already declared identically. kubectl applies a duplicate again, to no
-// effect.
+// dropDuplicates removes the objects that are identical to one loaded earlier. Such a duplicate is no error, because
+// kubectl just applies it again, to no effect.
 func (l *loader) dropDuplicates(entries []manifest.Entry) (out []manifest.Entry) {
 	for _, e := range entries {
-		if l.seen[e.Hash] {
+		if l.seenHashes[e.Hash] {
 			continue
 		}
-		l.seen[e.Hash] = true
+		l.seenHashes[e.Hash] = true
 		out = append(out, e)
 		if e.Experimental {
 			l.Experimental = append(l.Experimental, e.Ref)
@@ -163,8 +165,8 @@ func (l *loader) addSkipped(file manifest.File) []member.Problem {
 			l.SkippedKinds[s.Ref.Kind]++
 			l.addCreator(s)
 		case s.Why == manifest.ForeignPolicy:
-			l.Policies = append(l.Policies, s)
-		case s.Why == manifest.Encrypted || l.fluxVariables:
+			l.ForeignPolicies = append(l.ForeignPolicies, s)
+		case s.Why == manifest.Encrypted || l.mayHaveFluxVariables:
 			l.Deferred = append(l.Deferred, Deferred{s.Ref, whyDeferred(s), s.Problems})
 			for _, p := range s.Problems {
 				solved[p] = true
@@ -188,9 +190,9 @@ func (l *loader) addKustomization(name, dir string) {
 	}
 	k := l.layout.kustomizations[dir]
 	l.Charts += len(k.HelmCharts)
-	for _, outer := range l.layout.placementsOf(dir).namespaces() {
+	for _, outer := range l.layout.targetNamespacesOf(dir).namespaces() {
 		l.addGenerators(name, k, func(own string) string {
-			return cmp.Or(outer, k.Namespace, own, l.namespace, "default")
+			return cmp.Or(outer, k.Namespace, own, l.defaultNamespace, "default")
 		})
 	}
 }

@@ -9,17 +9,18 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/manifest"
 )
 
-// creator is a declaration in the manifests that makes a tool create Services, Secrets or ConfigMaps.
-type creator struct {
+// objectCreator is a declaration in the manifests, such as a cert-manager Certificate or a Helm release, that makes a
+// tool create Services, Secrets or ConfigMaps.
+type objectCreator struct {
 	displayName string
 	createdRef  member.Ref // an empty field matches any value
-	release     string     // name of a Helm release; the names of its objects often contain it
+	helmRelease string     // name of a Helm release; the names of its objects often contain it
 }
 
 // addCreator records the objects that the controller of a custom resource will create.
 func (l *loader) addCreator(s manifest.Skipped) {
 	add := func(kind, namespace, name string) {
-		l.creators = append(l.creators, creator{displayName: s.Ref.String(), createdRef: member.Ref{Kind: kind,
+		l.creators = append(l.creators, objectCreator{displayName: s.Ref.String(), createdRef: member.Ref{Kind: kind,
 			Namespace: namespace, Name: cmp.Or(name, s.Ref.Name)}})
 	}
 	chart := func(namespace string) {
@@ -61,19 +62,19 @@ func installsChart(spec map[string]any) bool {
 
 func (l *loader) addChart(who, namespace, release string) {
 	for _, kind := range []string{"Service", "Secret", "ConfigMap"} {
-		l.creators = append(l.creators, creator{who, member.Ref{Kind: kind, Namespace: namespace}, release})
+		l.creators = append(l.creators, objectCreator{who, member.Ref{Kind: kind, Namespace: namespace}, release})
 	}
 }
 
-// addGenerators records the objects that a kustomization generates. namespace maps a generator's own namespace to the
-// effective namespace.
+// addGenerators records the objects that a kustomization generates. The function argument maps the namespace that a
+// generator declares to the namespace that its object ends up in.
 func (l *loader) addGenerators(file string, k *kustomization, namespace func(own string) string) {
 	for i, g := range slices.Concat(k.ConfigMapGenerator, k.SecretGenerator) {
 		ref := member.Ref{Kind: "Secret", Namespace: namespace(g.Namespace), Name: g.Name}
 		if i < len(k.ConfigMapGenerator) {
 			ref.Kind = "ConfigMap"
 		}
-		l.creators = append(l.creators, creator{displayName: file, createdRef: ref})
+		l.creators = append(l.creators, objectCreator{displayName: file, createdRef: ref})
 	}
 	for _, chart := range k.HelmCharts {
 		l.addChart("the chart "+chart.Name+" of "+file, namespace(chart.Namespace), chart.Name)
@@ -88,7 +89,7 @@ func (c *Contents) Origin(ref member.Ref) string {
 			return s.Why
 		}
 	}
-	if c.fluxVariables && strings.Contains(ref.Namespace+ref.Name, "${") {
+	if c.mayHaveFluxVariables && strings.Contains(ref.Namespace+ref.Name, "${") {
 		return "its name has a variable for Flux"
 	}
 	guess := ""
@@ -97,7 +98,7 @@ func (c *Contents) Origin(ref member.Ref) string {
 		case is.Kind != ref.Kind || !emptyOrEqual(is.Namespace, ref.Namespace) || !emptyOrEqual(is.Name, ref.Name):
 		case is.Name != "":
 			return by.displayName + " creates it"
-		case strings.Contains(ref.Name, by.release):
+		case strings.Contains(ref.Name, by.helmRelease):
 			guess = by.displayName + " may create it"
 		case guess == "":
 			guess = "a chart that is installed in its namespace may create it"

@@ -16,8 +16,8 @@ import (
 // fluxGroup is the API group of Flux's Kustomizations, which apply a directory of the repository.
 const fluxGroup = "kustomize.toolkit.fluxcd.io"
 
-// kustomization holds the fields of a kustomization.yaml that give the roles of its files, and that add or change
-// objects.
+// kustomization holds the fields of a kustomization.yaml that show which files are manifests, patches or other inputs,
+// and the fields that add or change objects.
 type kustomization struct {
 	Namespace                           string
 	Resources, Bases, Components        []string
@@ -39,15 +39,15 @@ func hasKustomizationName(path string) bool {
 	return slices.Contains([]string{"kustomization.yaml", "kustomization.yml", "Kustomization"}, filepath.Base(path))
 }
 
-// layout records the role of each file in a repository. All its map keys are absolute paths.
-type layout struct {
-	files          Files
-	kustomizations map[string]*kustomization // by directory
-	includers      map[string][]includer     // by file or directory
-	patches        map[string][]patch        // by directory
-	auxiliaryFiles map[string]bool           // patches, Helm values, and the input files of generators
-	placements     map[string]placements     // cached results of placementsOf
-	usesFlux       bool                      // Flux applies the repository, and may substitute variables
+// repoLayout records the role of each file in a repository. All its map keys are absolute paths.
+type repoLayout struct {
+	files                 Files
+	kustomizations        map[string]*kustomization          // by directory
+	includers             map[string][]includer              // by file or directory
+	patches               map[string][]patch                 // by directory
+	auxiliaryFiles        map[string]bool                    // patches, Helm values, and the input files of generators
+	targetNamespacesCache map[string]includerDirsByNamespace // cached results of targetNamespacesOf
+	usesFlux              bool                               // Flux applies the repository, and may substitute variables
 }
 
 // includer is a kustomization that lists a file or a directory, or a Flux Kustomization that applies a directory.
@@ -56,9 +56,9 @@ type includer struct {
 	namespace string
 }
 
-func newLayout(files Files) *layout {
-	l := &layout{files: Files{}, kustomizations: map[string]*kustomization{}, includers: map[string][]includer{},
-		patches: map[string][]patch{}, auxiliaryFiles: map[string]bool{}, placements: map[string]placements{}}
+func newLayout(files Files) *repoLayout {
+	l := &repoLayout{files: Files{}, kustomizations: map[string]*kustomization{}, includers: map[string][]includer{},
+		patches: map[string][]patch{}, auxiliaryFiles: map[string]bool{}, targetNamespacesCache: map[string]includerDirsByNamespace{}}
 	dirs := map[string]bool{}
 	for name, f := range files {
 		path := absPath(name)
@@ -75,7 +75,7 @@ func newLayout(files Files) *layout {
 		l.addPatches(dir, k)
 	}
 	for name, f := range files {
-		if f.Found && bytes.Contains(f.Data, []byte(fluxGroup)) {
+		if f.FoundInDirectory && bytes.Contains(f.Data, []byte(fluxGroup)) {
 			l.addFluxKustomizations(manifest.Parse(name, f.Data, "Kustomization").Skipped, dirs)
 		}
 	}
@@ -98,7 +98,7 @@ func parentDirs(path string) (dirs []string) {
 	return dirs
 }
 
-func (l *layout) addKustomization(dir string, k *kustomization) {
+func (l *repoLayout) addKustomization(dir string, k *kustomization) {
 	l.kustomizations[dir] = k
 	for _, name := range slices.Concat(k.Resources, k.Bases, k.Components) {
 		path := filepath.Join(dir, name)
@@ -106,7 +106,7 @@ func (l *layout) addKustomization(dir string, k *kustomization) {
 	}
 	var inputs []string
 	for _, change := range slices.Concat(k.patches(), k.Replacements, k.Transformers) {
-		inputs = append(inputs, pathOf(change))
+		inputs = append(inputs, changeFilePath(change))
 	}
 	for _, g := range slices.Concat(k.ConfigMapGenerator, k.SecretGenerator) {
 		for _, file := range g.Files {
@@ -125,17 +125,18 @@ func (k *kustomization) patches() []any {
 	return slices.Concat(k.Patches, k.PatchesJSON6902, k.PatchesStrategicMerge)
 }
 
-// pathOf returns the file of a patch, a replacement or a transformer.
-func pathOf(change any) string {
+// changeFilePath returns the file of a patch, a replacement or a transformer.
+func changeFilePath(change any) string {
 	if path, ok := change.(string); ok {
 		return path
 	}
 	return stringAt(change, "path")
 }
 
-// addFluxKustomizations records the target namespaces of Flux Kustomizations. Their paths are relative to the root of
-// the repository, which may lie above the directories that were read.
-func (l *layout) addFluxKustomizations(objects []manifest.Skipped, dirs map[string]bool) {
+// addFluxKustomizations records the target namespaces of Flux Kustomizations. Their spec.path is relative to the root
+// of the repository, which may lie above the directories that were read, so it matches every directory whose path ends
+// with it.
+func (l *repoLayout) addFluxKustomizations(objects []manifest.Skipped, dirs map[string]bool) {
 	for _, o := range objects {
 		if o.Group != fluxGroup {
 			continue
@@ -153,22 +154,23 @@ func (l *layout) addFluxKustomizations(objects []manifest.Skipped, dirs map[stri
 	}
 }
 
-// placements maps each namespace that a file's objects are placed in to the directories of the kustomizations that
-// include the file, directly or indirectly. The key "" means that the objects keep their own namespace. A base that
-// several overlays use can have several entries.
-type placements map[string][]string
+// includerDirsByNamespace describes the namespaces in which a file's objects end up. It maps each namespace to the
+// directories of the kustomizations that include the file for that namespace, directly or indirectly. The key "" means
+// that the objects keep their own namespace. A base that several overlays use can have several entries.
+type includerDirsByNamespace map[string][]string
 
-func (p placements) namespaces() []string { return slices.Sorted(maps.Keys(p)) }
+func (p includerDirsByNamespace) namespaces() []string { return slices.Sorted(maps.Keys(p)) }
 
-// placementsOf returns the placements of a file or of a kustomization's directory. The outermost namespace wins.
-func (l *layout) placementsOf(path string) placements {
-	if known, ok := l.placements[path]; ok {
+// targetNamespacesOf returns the namespaces in which the objects of a file or of a kustomization's directory end up. If
+// nested kustomizations each set a namespace, the outermost one wins.
+func (l *repoLayout) targetNamespacesOf(path string) includerDirsByNamespace {
+	if known, ok := l.targetNamespacesCache[path]; ok {
 		return known
 	}
-	l.placements[path] = placements{"": nil} // stops the recursion if kustomizations form a cycle
-	found := placements{}
+	l.targetNamespacesCache[path] = includerDirsByNamespace{"": nil} // stops the recursion if kustomizations form a cycle
+	found := includerDirsByNamespace{}
 	for _, in := range l.includersOf(path) {
-		for outer, dirs := range l.placementsOf(in.dir) {
+		for outer, dirs := range l.targetNamespacesOf(in.dir) {
 			namespace := cmp.Or(outer, in.namespace)
 			all := slices.Concat(found[namespace], dirs, []string{in.dir})
 			slices.Sort(all)
@@ -176,14 +178,14 @@ func (l *layout) placementsOf(path string) placements {
 		}
 	}
 	if len(found) > 0 {
-		l.placements[path] = found
+		l.targetNamespacesCache[path] = found
 	}
-	return l.placements[path]
+	return l.targetNamespacesCache[path]
 }
 
-// includersOf returns the kustomizations that include a path. If a directory has no kustomization, Flux includes
-// everything below it.
-func (l *layout) includersOf(path string) []includer {
+// includersOf returns the kustomizations that include a path. Flux includes everything below a directory that has no
+// kustomization.yaml, so a path that is not listed directly may inherit the includers of such a parent directory.
+func (l *repoLayout) includersOf(path string) []includer {
 	if direct := l.includers[path]; len(direct) > 0 || path == "" {
 		return direct
 	}
@@ -199,12 +201,12 @@ func (l *layout) includersOf(path string) []includer {
 }
 
 // isAuxiliary reports whether a kustomization reads a file, but not as a manifest.
-func (l *layout) isAuxiliary(path string) bool {
+func (l *repoLayout) isAuxiliary(path string) bool {
 	return l.auxiliaryFiles[path] && len(l.includers[path]) == 0
 }
 
-// isTemplate reports whether a file is a template of a Helm chart.
-func (l *layout) isTemplate(path string) bool {
+// isChartTemplate reports whether a file is a template of a Helm chart.
+func (l *repoLayout) isChartTemplate(path string) bool {
 	return slices.ContainsFunc(parentDirs(path), func(dir string) bool {
 		_, chart := l.files[filepath.Join(filepath.Dir(dir), "Chart.yaml")]
 		return chart && filepath.Base(dir) == "templates"

@@ -16,21 +16,22 @@ import (
 
 // patch holds enough of a kustomize patch to tell which objects it may change.
 type patch struct {
-	text      []byte         // text of the patch and of its file
-	hasTarget bool           // a target selects the objects; otherwise the patch's text names one object
-	kind      *regexp.Regexp // matches the kinds that the target selects
-	name      *regexp.Regexp
+	// the patch's entry in the kustomization, followed by the content of the file that it names
+	text       []byte
+	hasTarget  bool           // a target selects the objects; otherwise the patch's text names one object
+	targetKind *regexp.Regexp // matches the kinds that the target selects
+	targetName *regexp.Regexp
 }
 
 // addPatches records the patches of a kustomization. l.files must already hold all files.
-func (l *layout) addPatches(dir string, k *kustomization) {
+func (l *repoLayout) addPatches(dir string, k *kustomization) {
 	for _, entry := range k.patches() {
 		text, _ := yaml.Marshal(entry) // cannot fail: the entry was decoded from YAML
 		fields, _ := entry.(map[string]any)
-		text = append(text, l.files[filepath.Join(dir, pathOf(entry))].Data...)
+		text = append(text, l.files[filepath.Join(dir, changeFilePath(entry))].Data...)
 		l.patches[dir] = append(l.patches[dir], patch{text: text, hasTarget: fields["target"] != nil,
-			kind: compileSelector(stringAt(entry, "target", "kind")),
-			name: compileSelector(stringAt(entry, "target", "name"))})
+			targetKind: compileSelector(stringAt(entry, "target", "kind")),
+			targetName: compileSelector(stringAt(entry, "target", "name"))})
 	}
 }
 
@@ -46,28 +47,28 @@ func compileSelector(expression string) *regexp.Regexp {
 
 func (p patch) mayChange(ref member.Ref) bool {
 	if p.hasTarget {
-		return p.kind.MatchString(ref.Kind) && p.name.MatchString(ref.Name)
+		return p.targetKind.MatchString(ref.Kind) && p.targetName.MatchString(ref.Name)
 	}
 	return bytes.Contains(p.text, []byte(ref.Kind)) && bytes.Contains(p.text, []byte(ref.Name))
 }
 
 // isPatched reports whether a kustomization in one of the directories may patch an object.
-func (l *layout) isPatched(ref member.Ref, dirs []string) bool {
+func (l *repoLayout) isPatched(ref member.Ref, dirs []string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool {
 		return slices.ContainsFunc(l.patches[dir], func(p patch) bool { return p.mayChange(ref) })
 	})
 }
 
-// routingKinds searches unparsed text for the kinds that affect routing.
-var routingKinds = regexp.MustCompile(`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
+// routingKindRegexp searches unparsed text for the kinds that affect routing.
+var routingKindRegexp = regexp.MustCompile(`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
 	`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
 	strings.Join(kinds.Names(kinds.OwnEndpoints), "|") + `)\b`)
 
 // routingFields returns the fields of a directory's kustomization that may affect routing.
-func (l *layout) routingFields(dir string) (fields []string) {
+func (l *repoLayout) routingFields(dir string) (fields []string) {
 	k := l.kustomizations[dir]
 	patched := slices.ContainsFunc(l.patches[dir], func(p patch) bool {
-		return p.hasTarget && p.kind.MatchString("HTTPRoute") || routingKinds.Match(p.text)
+		return p.hasTarget && p.targetKind.MatchString("HTTPRoute") || routingKindRegexp.Match(p.text)
 	})
 	remote := slices.ContainsFunc(slices.Concat(k.Resources, k.Bases, k.Components), func(name string) bool {
 		return !l.wasRead(filepath.Join(dir, name))
@@ -83,7 +84,7 @@ func (l *layout) routingFields(dir string) (fields []string) {
 	return fields
 }
 
-func (l *layout) wasRead(path string) bool {
+func (l *repoLayout) wasRead(path string) bool {
 	_, file := l.files[path]
 	return file || l.kustomizations[path] != nil
 }

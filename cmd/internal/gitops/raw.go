@@ -31,7 +31,7 @@ type RawContents struct {
 	Encrypted []string // files that git-crypt has locked
 }
 
-// LoadRaw returns the objects of the given kinds. It places them into namespaces as Load does.
+// LoadRaw returns the objects of the given kinds, without validating them. It assigns their namespaces as Load does.
 func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 	var out RawContents
 	layout := newLayout(files)
@@ -41,11 +41,11 @@ func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 		case f.TooLarge:
 			out.Problems = append(out.Problems, manifest.TooLarge(name, manifest.MaxFile))
 		case hasKustomizationName(path) && hasKustomizeAPIVersion(f.Data):
-		case f.Found && bytes.HasPrefix(f.Data, []byte("\x00GITCRYPT")):
+		case f.FoundInDirectory && bytes.HasPrefix(f.Data, []byte("\x00GITCRYPT")):
 			out.Encrypted = append(out.Encrypted, name)
-		case f.Found && layout.isTemplate(path):
+		case f.FoundInDirectory && layout.isChartTemplate(path):
 			out.Templates = append(out.Templates, name)
-		case !f.Found || !layout.isAuxiliary(path):
+		case !f.FoundInDirectory || !layout.isAuxiliary(path):
 			out.parse(layout, name, f, manifest.Options{Raw: true, Kinds: kinds, Namespace: namespace})
 		}
 	}
@@ -54,10 +54,10 @@ func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 }
 
 // parse parses a file once for each namespace that its objects are placed in.
-func (c *RawContents) parse(l *layout, name string, f File, base manifest.Options) {
+func (c *RawContents) parse(l *repoLayout, name string, f File, base manifest.Options) {
 	path := absPath(name)
-	listed := !f.Found || len(l.includers[path]) > 0
-	placed := l.placementsOf(path)
+	listed := !f.FoundInDirectory || len(l.includers[path]) > 0
+	placed := l.targetNamespacesOf(path)
 	for _, namespace := range placed.namespaces() {
 		o := base
 		o.Namespace, o.Override = cmp.Or(namespace, base.Namespace), namespace != ""

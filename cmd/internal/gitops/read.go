@@ -20,16 +20,16 @@ import (
 
 // File is the content of a file.
 type File struct {
-	Data     []byte
-	Found    bool // the file was found in a directory, not named by the user, so it need not be a manifest
-	TooLarge bool // the file exceeds the limit, and Data is empty
+	Data             []byte
+	FoundInDirectory bool // the file was found in a directory, not named by the user, so it need not be a manifest
+	TooLarge         bool // the file exceeds manifest.MaxFile, and Data is empty
 }
 
 // Files maps names to files.
 type Files map[string]File
 
-// Read reads the named files and directories. The name "-" means stdin. In a directory, it reads the same files as the
-// directory source (package directory).
+// Read reads the named files and directories. The name "-" means stdin. Within a directory, it reads the files that
+// package directory treats as manifests, and kustomization files.
 func Read(names []string, stdin io.Reader) (Files, error) {
 	r := &reader{files: Files{}, stdin: stdin, visited: map[string]bool{}}
 	for _, name := range names {
@@ -111,7 +111,7 @@ func (r *reader) readFile(path string, info fs.FileInfo, found bool) error {
 	}
 	defer func() { _ = f.Close() }()
 	file, err := readLimited(f, info.Size())
-	file.Found = found
+	file.FoundInDirectory = found
 	r.files[path] = file
 	return err
 }

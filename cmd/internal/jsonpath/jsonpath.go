@@ -26,7 +26,8 @@ func Print(w io.Writer, template string, value any) error {
 		return err
 	}
 	var tree any
-	if err := json.Unmarshal(text, &tree); err != nil { // unlike encoding/json, this package keeps integers as integers
+	// unlike encoding/json, this Unmarshal does not turn integers into floats
+	if err := json.Unmarshal(text, &tree); err != nil {
 		return err
 	}
 	var out bytes.Buffer

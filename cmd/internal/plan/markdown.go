@@ -10,8 +10,8 @@ import (
 
 // These limits keep the report small enough for a comment on a pull request.
 const (
-	maxMarkdownRows = 20
-	maxMarkdownCell = 400 // characters
+	maxMarkdownRows    = 20
+	maxMarkdownCellLen = 400 // characters
 )
 
 // Markdown formats the report as a comment on a pull request. All user-supplied text is in code spans, where it cannot
@@ -62,8 +62,8 @@ func markdownNotes(notes []string) string {
 // text.
 func codeSpan(text string) string {
 	text = escape.Line(text)
-	if runes := []rune(text); len(runes) > maxMarkdownCell {
-		text = string(runes[:maxMarkdownCell]) + "..."
+	if runes := []rune(text); len(runes) > maxMarkdownCellLen {
+		text = string(runes[:maxMarkdownCellLen]) + "..."
 	}
 	fence := "`"
 	for strings.Contains(text, fence) {

@@ -18,7 +18,7 @@ const (
 )
 
 // Proposal is a proposed change to one member cluster. It is the first JSON value in the body of POST /v1/plan. If
-// Replay is set, the following values are of type accesslog.Entry.
+// Replay is set, the rest of the body is a sequence of accesslog.Entry values: the requests to compare.
 type Proposal struct {
 	Cluster string      `json:"cluster"`
 	Objects []Object    `json:"objects,omitempty"`
@@ -31,7 +31,8 @@ type Proposal struct {
 type Object struct {
 	Kind string          `json:"kind"`
 	JSON json.RawMessage `json:"json"`
-	// Place is the file and the line. It is "" for a Namespace that the manifests use, but do not declare.
+	// Place is the FILE:LINE of the object's declaration. It is "" for a Namespace that the manifests use, but do not
+	// declare.
 	Place string `json:"place,omitempty"`
 	// Unlabel lists the labels that the change removes from a Namespace or a Gateway.
 	Unlabel []string `json:"unlabel,omitempty"`
@@ -77,18 +78,19 @@ func (l *List[T]) Add(item T) {
 	}
 }
 
-// Counts holds request totals. They refer to the access log if one is replayed, and otherwise to the sample requests.
+// Counts holds totals of the requests that a plan examines. The requests come from the access log if one is replayed,
+// and are otherwise generated samples.
 type Counts struct {
 	Compared  int `json:"compared"`
 	Different int `json:"different"`
 	// Inferred counts the compared requests whose log line has no host, so that the host was inferred from the backend.
 	Inferred int `json:"inferred,omitempty"`
-	// Diverted counts the compared requests whose current route differs from the route that the log names.
+	// Diverted counts the compared requests that, before the change, reach a different route than their log line names.
 	Diverted int `json:"diverted,omitempty"`
 	// Undecided counts the requests that were not compared, because their log lines lack needed information.
 	Undecided int `json:"undecided,omitempty"`
-	// Unserved counts the requests that were not compared, because no Gateway serves their host before or after the
-	// change.
+	// Unserved counts the requests that were not compared, because no Gateway serves their host, either before or after
+	// the change.
 	Unserved int `json:"unserved,omitempty"`
 }
 
@@ -102,7 +104,7 @@ type Change struct {
 type Refusal struct {
 	Object  string `json:"object,omitempty"`
 	Part    string `json:"part,omitempty"`
-	Place   string `json:"place,omitempty"` // "" if the object is not in the manifests
+	Place   string `json:"place,omitempty"` // FILE:LINE of the declaration; "" if the object is not in the manifests
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
 	Code    string `json:"code,omitempty"` // as in api.Finding
@@ -127,18 +129,18 @@ func (r Request) String() string {
 	return text
 }
 
-// Difference is a group of requests whose answer the change alters. All requests in the group share one route and
-// answer before the change, and one after it.
+// Difference is a group of requests that the change causes to be handled differently. All requests in the group have
+// the same Before and the same After.
 type Difference struct {
 	Request Request `json:"request"` // the first request of the group
 	Count   int     `json:"count"`
 	Before  Answer  `json:"before"`
 	After   Answer  `json:"after"`
-	// Settings names the differences other than the outcomes, such as "response headers".
+	// Settings names what differs between Before and After besides their Outcomes, such as "response headers".
 	Settings []string `json:"settings,omitempty"`
 }
 
-// Answer describes how a request is handled. An Answer from ingress-nginx has only Text.
+// Answer describes how a request is handled. An Answer that describes the behavior of ingress-nginx has only Text.
 type Answer struct {
 	Route    string                `json:"route,omitempty"` // Kind namespace/name, rule N, match N
 	Text     string                `json:"text"`
@@ -146,7 +148,8 @@ type Answer struct {
 	Requires []explain.Requirement `json:"requires,omitempty"`
 }
 
-// Contest describes an unchanged route that wins requests from, or loses requests to, a route in another namespace.
+// Contest describes a route that the change does not touch, but that would take requests over from, or lose requests
+// to, a route in another namespace.
 type Contest struct {
 	Route   string  `json:"route"`
 	Effect  string  `json:"effect"`            // Wins or Loses

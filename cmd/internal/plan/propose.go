@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// CheckSize returns an error if the files are too large for a plan. It spares the caller the time of validating them.
+// CheckSize returns an error if the files are too large for a plan. It is a quick check to run before the slow
+// validation of the files.
 func CheckSize(files gitops.Files) error {
 	size, objects := 0, 0
 	for _, f := range files {
@@ -29,8 +30,8 @@ func CheckSize(files gitops.Files) error {
 	return nil
 }
 
-// Propose returns the change that applies manifests, and deletes the objects that are only in base. The Report lists
-// the problems in the files, and has no cluster results yet.
+// Propose returns the change from the base manifests to the new ones: it applies the new manifests, and deletes the
+// objects that only the base has. The Report lists the problems in the files, and has no cluster results yet.
 func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 	p, r := Proposal{}, &Report{APIVersion: api.Version, Kind: "Plan", Invalid: []Refusal{}}
 	r.addManifestProblems(manifests)
@@ -48,7 +49,7 @@ func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 		if err != nil {
 			return p, nil, fmt.Errorf("encoding %s: %w", ref, err)
 		}
-		next := Object{Kind: ref.Kind, JSON: text, Place: manifests.Places[ref]}
+		next := Object{Kind: ref.Kind, JSON: text, Place: manifests.SourcePositions[ref]}
 		if labels[ref] != nil && !isInvalidOrDeferred(manifests, ref) {
 			next.Unlabel = removedKeys(labels[ref], o.GetLabels())
 		}
@@ -66,7 +67,8 @@ func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 	return p, r, nil
 }
 
-// isWorkload reports whether an object is of a kind that only `fleetgate dev` reads.
+// isWorkload reports whether an object is a Deployment or a Pod. Only `fleetgate dev` reads these kinds, so a plan
+// leaves them out.
 func isWorkload(o member.Object) bool {
 	kind := event.Of(o).Kind
 	return kind == "Deployment" || kind == "Pod"
@@ -93,7 +95,7 @@ func deletedObjects(manifests, base *gitops.Contents) (out []event.Ref) {
 	}
 	var declared []member.Ref
 	for _, o := range base.Objects {
-		if ref := event.Of(o).Ref(); base.Places[ref] != "" && !isWorkload(o) {
+		if ref := event.Of(o).Ref(); base.SourcePositions[ref] != "" && !isWorkload(o) {
 			declared = append(declared, ref)
 		}
 	}

@@ -110,7 +110,8 @@ func (r Result) summary(replayed bool) string {
 		pluralize(r.Changes.Total, "object"), r.Counts.Different, r.Counts.Compared, requests)
 }
 
-// allNotes returns notes on the requests whose answers are uncertain, followed by the cluster's own notes.
+// allNotes returns notes on the requests that were compared with doubts or not at all, followed by the Result's own
+// Notes.
 func (r Result) allNotes() (out []string) {
 	add := func(n int, text string) {
 		if n > 0 {

@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// unlistedChangeNotes returns notes on the objects whose changes a plan does not list, so that nobody mistakes an empty
-// plan for an empty change. It omits the objects that are known to be the same in base.
+// unlistedChangeNotes returns notes on the objects whose changes a plan does not list, so that nobody concludes from an
+// empty plan that nothing changes. It omits the objects that are known to be the same in the base manifests.
 func unlistedChangeNotes(manifests, base *gitops.Contents) (notes []string) {
 	before := map[event.Ref]member.Object{}
 	for _, o := range base.Objects {

@@ -1,3 +1,4 @@
 // Package policytest tests the behavior of policies by sending requests through a real Envoy. It contains only tests.
-// Their manifests go through the CRD schemas, the compiler, assembly and the xDS server, all within the test process.
+// Within the test process, their manifests are validated against the CRD schemas, compiled, assembled into Envoy
+// configuration, and served over xDS.
 package policytest

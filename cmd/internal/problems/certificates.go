@@ -26,7 +26,8 @@ type Certificate struct {
 	Names       []string
 	Issuer      string
 	From, Until time.Time
-	// Intermediate means that Until is the expiry of the issuer's certificate, which follows the leaf in the Secret.
+	// Intermediate means that the intermediate certificate that issued the leaf expires before the leaf does, so Until
+	// is the intermediate's expiry.
 	Intermediate bool
 }
 
@@ -36,7 +37,8 @@ func (c Certificate) String() string {
 }
 
 // Due returns the time after which a certificate counts as expiring soon: less than two weeks and less than a fifth of
-// its lifetime remain. cert-manager renews when a third remains, so its certificates become due only if renewal fails.
+// its lifetime remain. cert-manager renews when a third remains, so its certificates reach this time only if renewal
+// fails.
 func (c Certificate) Due() time.Time {
 	return c.Until.Add(-min(14*24*time.Hour, c.Until.Sub(c.From)/5))
 }
@@ -66,7 +68,8 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 // CertificateReader returns the certificate in a Secret, or false if the Secret has none.
 type CertificateReader func(secret record.Key) (Certificate, bool)
 
-// ServedCertificates returns a CertificateReader for the Secrets that are currently served. open decrypts a Secret.
+// ServedCertificates returns a CertificateReader for the Secrets that are currently served. The function argument
+// decrypts a Secret.
 func ServedCertificates(state *assemble.State, open func(sealed, additional []byte) ([]byte, error)) CertificateReader {
 	return func(k record.Key) (Certificate, bool) {
 		served, _ := state.InEffect("", k)
@@ -78,7 +81,8 @@ func ServedCertificates(state *assemble.State, open func(sealed, additional []by
 	}
 }
 
-// UnsealCertificate returns the certificate in a Secret's record, or false if there is none. open decrypts the record.
+// UnsealCertificate decrypts a Secret's record with the given function, and returns its certificate, or false if there
+// is none.
 func UnsealCertificate(k record.Key, s *record.Secret,
 	open func(sealed, additional []byte) ([]byte, error)) (Certificate, bool) {
 	if len(s.Sealed) == 0 {
@@ -110,11 +114,11 @@ func ParseCertificate(plain []byte) (Certificate, bool) {
 	if len(chain) == 0 {
 		return Certificate{}, false
 	}
-	const longest = 253 // maximum length of a DNS name
+	const maxNameLen = 253 // maximum length of a DNS name
 	leaf := chain[0]
 	issuer := cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String())
-	out := Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > longest }),
-		Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), longest)], ""), From: leaf.NotBefore, Until: leaf.NotAfter}
+	out := Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > maxNameLen }),
+		Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), maxNameLen)], ""), From: leaf.NotBefore, Until: leaf.NotAfter}
 	if end := issuerExpiry(chain); !end.IsZero() && end.Before(out.Until) {
 		out.Until, out.Intermediate = end, true
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Host is a route's hostname on a listener that serves many hostnames. The listener's certificates may not cover every
-// one of them.
+// Host is one of a route's hostnames, on a TLS listener whose own hostname is empty or a wildcard. The listener's
+// certificates may not cover that hostname.
 type Host struct {
 	Owner          record.Key // a Gateway or a ListenerSet
 	Listener, Name string
@@ -22,7 +22,8 @@ type Host struct {
 	MaybePlainHTTP bool
 }
 
-// HostsOf returns a route's hostnames on the TLS listeners whose own hostname is empty or a wider wildcard.
+// HostsOf returns a Host for each hostname under which a route is attached to a TLS listener. It omits a hostname that
+// equals the listener's own hostname.
 func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 	type served struct {
 		gateway  record.Key
@@ -31,7 +32,7 @@ func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 	bindings, plain := state.Bindings(route), map[served]bool{}
 	listeners := make([]record.Listener, len(bindings))
 	for i, b := range bindings {
-		name, declared := b.Listener[strings.LastIndexByte(b.Listener, '/')+1:], DeclaredListeners(state, ownerOf(b))
+		name, declared := b.Listener[strings.LastIndexByte(b.Listener, '/')+1:], DeclaredListeners(state, listenerOwner(b))
 		if at := slices.IndexFunc(declared, func(l record.Listener) bool { return l.Name == name }); at >= 0 {
 			listeners[i] = declared[at]
 		}
@@ -41,17 +42,17 @@ func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 	}
 	for i, b := range bindings {
 		if l := listeners[i]; len(l.SecretKeys) > 0 && l.Hostname != b.Hostname {
-			out = append(out, Host{ownerOf(b), l.Name, b.Hostname,
-				l.Hostname == "" && plain[served{b.Gateway, b.Hostname}] && !namesListener(state, route, l)})
+			out = append(out, Host{listenerOwner(b), l.Name, b.Hostname,
+				l.Hostname == "" && plain[served{b.Gateway, b.Hostname}] && !routeNamesListener(state, route, l)})
 		}
 	}
 	return out
 }
 
-func ownerOf(b assemble.Binding) record.Key { return *cmp.Or(b.Set, &b.Gateway) }
+func listenerOwner(b assemble.Binding) record.Key { return *cmp.Or(b.Set, &b.Gateway) }
 
-// namesListener reports whether any parentRef of the route selects the listener by name or by port.
-func namesListener(state *assemble.State, route record.Key, l record.Listener) bool {
+// routeNamesListener reports whether any parentRef of the route selects the listener by name or by port.
+func routeNamesListener(state *assemble.State, route record.Key, l record.Listener) bool {
 	served, _ := state.InEffect("", route)
 	r, ok := served.Value.(*record.Route)
 	return ok && slices.ContainsFunc(r.Parents, func(p record.Parent) bool {
@@ -59,20 +60,23 @@ func namesListener(state *assemble.State, route record.Key, l record.Listener) b
 	})
 }
 
-// DeclaredListeners returns the listeners in the served version of a Gateway or a ListenerSet.
+// DeclaredListeners returns the listeners of a Gateway or ListenerSet, from the version of the object that is being
+// served.
 func DeclaredListeners(state *assemble.State, k record.Key) []record.Listener {
 	served, _ := state.InEffect("", k)
 	return record.AsGateway(served.Value).Listeners
 }
 
-// LacksCertFor reports whether h belongs to this listener, and the listener's certificates cover other hosts but not h.
-// A listener whose certificates cover no host at all is reported by Findings instead.
+// LacksCertFor reports whether h is a hostname on this listener that none of the listener's certificates covers. It
+// returns false if the certificates do not match the listener's own hostname either, because Findings reports that
+// case.
 func (l Listener) LacksCertFor(h Host) bool {
 	return l.Name == h.Listener && len(l.certificatesFor(h.Name)) == 0 && len(l.certificatesFor(l.Hostname)) > 0
 }
 
-// HostFindings returns at most one finding, about the hosts for which the listener lacks a certificate. The finding is
-// a warning if all uncovered hosts may be meant for plain HTTP. Otherwise it is an error about the hosts that need TLS.
+// HostFindings returns at most one finding, about the hosts that the listener's certificates do not cover. The finding
+// is a warning if all these hosts have MaybePlainHTTP set. Otherwise it is an error, and counts only the hosts without
+// MaybePlainHTTP.
 func (l Listener) HostFindings(hosts []Host) []api.Finding {
 	omitted := map[bool][]string{} // keyed by Host.MaybePlainHTTP
 	for _, h := range hosts {

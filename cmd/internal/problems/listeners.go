@@ -16,10 +16,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxShownNames limits how many of a certificate's names are shown.
-const maxShownNames = 100
+// maxShownCertificateNames limits how many of a certificate's subject alternative names are shown.
+const maxShownCertificateNames = 100
 
-// Listener is a listener that has certificates, or that does not forward requests.
+// Listener holds what is needed to diagnose one listener of a Gateway or ListenerSet: its certificates, or the reason
+// why it is invalid.
 type Listener struct {
 	Owner          api.Ref // a Gateway or a ListenerSet
 	Name, Hostname string
@@ -29,23 +30,23 @@ type Listener struct {
 	// listener forwards requests.
 	Invalid *api.Finding
 
-	routeKinds []string // the route kinds that the listener allows
-	routesFrom string   // the namespaces from which it allows routes, as in record.Allowed
+	allowedRouteKinds []string // the route kinds that the listener allows
+	allowedRoutesFrom string   // "All", "Same" or another value of record.Allowed.From
 }
 
-// Admits reports whether a route with the given hostnames is certain to attach if it names the listener. An empty list
-// of hostnames matches any host.
+// Admits reports whether the listener is certain to accept a route with the given hostnames, provided that a parentRef
+// of the route selects the listener. An empty list of hostnames matches any host.
 func (l Listener) Admits(route api.Ref, hostnames []string) bool {
 	meets := func(host string) bool {
 		return explain.MatchesDomain(l.Hostname, host) || explain.MatchesDomain(host, l.Hostname)
 	}
-	return slices.Contains(l.routeKinds, route.Kind) &&
-		(l.routesFrom == "All" || l.routesFrom == "Same" && route.Namespace == l.Owner.Namespace) &&
+	return slices.Contains(l.allowedRouteKinds, route.Kind) &&
+		(l.allowedRoutesFrom == "All" || l.allowedRoutesFrom == "Same" && route.Namespace == l.Owner.Namespace) &&
 		(l.Hostname == "" || len(hostnames) == 0 || slices.ContainsFunc(hostnames, meets))
 }
 
-// ListenersOf examines the listeners of a Gateway or ListenerSet that Fleetgate manages. It returns the listeners that
-// may have a finding now or later: invalid listeners, and listeners with certificates.
+// ListenersOf returns those listeners of a Gateway or ListenerSet that are invalid or have certificates. Other
+// listeners cannot have a finding. The result is empty if Fleetgate does not manage the object.
 func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (out []Listener) {
 	kind, listeners, statuses, problems := listenersWithStatus(state, k)
 	for _, l := range listeners {
@@ -53,8 +54,8 @@ func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (o
 		if i < 0 {
 			continue
 		}
-		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, routeKinds: l.Kinds,
-			routesFrom: l.Allowed.From}
+		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, allowedRouteKinds: l.Kinds,
+			allowedRoutesFrom: l.Allowed.From}
 		all := statusview.Conditions(statuses[i].Conditions, problems[l.Name])
 		if api.FindCondition(all, "Programmed").Status == "False" {
 			next.Invalid = conditionFinding(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
@@ -68,8 +69,8 @@ func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (o
 	return out
 }
 
-// CertificateFindings checks the certificates of the given Gateways and ListenerSets, and checks that the given route
-// hosts are covered. It returns the findings without duplicates.
+// CertificateFindings checks the certificates of the given Gateways and ListenerSets, and checks that a certificate
+// covers each of the given route hostnames. It returns the findings without duplicates.
 func CertificateFindings(state *assemble.State, owners []record.Key, hosts []Host, read CertificateReader,
 	now time.Time) (out []api.Finding) {
 	for _, k := range owners {
@@ -136,14 +137,14 @@ func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
 // certificatesFor returns the certificates that cover a host. Envoy chooses one of them.
 func (l Listener) certificatesFor(host string) []Certificate {
 	return slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool {
-		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return covers(name, host) })
+		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return certificateNameCovers(name, host) })
 	})
 }
 
 func (l Listener) notCoveredFinding(host string) api.Finding {
 	var names []string
 	for _, c := range l.Certificates {
-		names = append(names, c.Names[:min(len(c.Names), maxShownNames)]...)
+		names = append(names, c.Names[:min(len(c.Names), maxShownCertificateNames)]...)
 	}
 	has := fmt.Sprintf("is for %q", names[:min(len(names), 5)])
 	if len(names) == 0 {
@@ -153,7 +154,7 @@ func (l Listener) notCoveredFinding(host string) api.Finding {
 		"listener %s: its certificate %s, so clients of %s refuse it: issue one for that hostname", l.Name, has, host))
 }
 
-// Failure returns the first result of Findings that has error severity, or nil.
+// Failure returns the first error among the listener's Findings for host, or nil if there is none.
 func (l Listener) Failure(host string, now time.Time) *api.Finding {
 	for _, f := range l.Findings(host, now) {
 		if f.Severity == api.SeverityError {
@@ -168,7 +169,7 @@ func (l Listener) Describe(now time.Time) (out []api.Certificate) {
 	failure := l.Failure(l.Hostname, now)
 	for _, c := range l.Certificates {
 		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
-			Names: append([]string{}, c.Names[:min(len(c.Names), maxShownNames)]...), NotAfter: c.Until.UTC()}
+			Names: append([]string{}, c.Names[:min(len(c.Names), maxShownCertificateNames)]...), NotAfter: c.Until.UTC()}
 		if failure != nil && failure.Subject == l.Owner {
 			next.Problem, next.Severity = failure.Reason, failure.Severity
 		} else if f := c.FindingAt(now); f != nil {
@@ -179,10 +180,10 @@ func (l Listener) Describe(now time.Time) (out []api.Certificate) {
 	return out
 }
 
-// covers reports whether a name in a certificate is valid for a listener's hostname. If the hostname is a wildcard, the
-// name only has to match one of its hosts. A certificate's wildcard matches one label (RFC 9525, 6.3), whereas a
-// listener's wildcard matches any number of labels.
-func covers(name, hostname string) bool {
+// certificateNameCovers reports whether a name in a certificate is valid for a listener's hostname. If the hostname is
+// a wildcard, it is enough that the name is valid for one host under that wildcard. A certificate's wildcard matches
+// one label (RFC 9525, 6.3), whereas a listener's wildcard matches any number of labels.
+func certificateNameCovers(name, hostname string) bool {
 	name = strings.ToLower(name)
 	if suffix, ok := strings.CutPrefix(hostname, "*"); ok {
 		return strings.HasSuffix(name, suffix)

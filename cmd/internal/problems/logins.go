@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// HostAccessPolicies returns the AccessPolicies that check a request before it reaches a route, in the order in which
-// they run.
+// HostAccessPolicies returns the AccessPolicies that check every request for a binding's port and hostname, before the
+// request reaches a route. They are in the order in which they run.
 func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []record.Attached) {
 	for _, a := range state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied {
 		if a.Guard != nil && a.ReplacedBy == nil {
@@ -21,8 +21,9 @@ func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []recor
 	return out
 }
 
-// routePasswordFinding calls RemovedPasswordFinding for each rule of a route, and returns the first finding or nil.
-func routePasswordFinding(state *assemble.State, route *record.Route, bindings []assemble.Binding) *api.Finding {
+// removedPasswordFindingForRoute calls RemovedPasswordFinding with the AccessPolicies of each rule of a route, on each
+// of the given bindings. It returns the first finding, or nil.
+func removedPasswordFindingForRoute(state *assemble.State, route *record.Route, bindings []assemble.Binding) *api.Finding {
 	for _, at := range bindings {
 		host := HostAccessPolicies(state, at)
 		if len(host)+len(route.Policies) < 2 {
@@ -45,13 +46,13 @@ func routePasswordFinding(state *assemble.State, route *record.Route, bindings [
 
 // RemovedPasswordFinding returns a finding if one of a request's AccessPolicies requires a basic auth password that an
 // earlier policy has removed from the request. Otherwise it returns nil.
-func RemovedPasswordFinding(state *assemble.State, cluster string, guards []record.Attached) *api.Finding {
-	basicAuth := slices.DeleteFunc(slices.Clone(guards), func(a record.Attached) bool {
-		return !hasSetting(a, "authentication.basic")
+func RemovedPasswordFinding(state *assemble.State, cluster string, policies []record.Attached) *api.Finding {
+	basicAuth := slices.DeleteFunc(slices.Clone(policies), func(a record.Attached) bool {
+		return !policySetsField(a, "authentication.basic")
 	})
 	for i := 1; i < len(basicAuth); i++ {
 		first, p := basicAuth[i-1].Policy, basicAuth[i].Policy
-		if removesPassword(state, basicAuth[i-1].Key(cluster)) && !hasSetting(basicAuth[i], "satisfy") {
+		if removesPassword(state, basicAuth[i-1].Key(cluster)) && !policySetsField(basicAuth[i], "satisfy") {
 			return errorFinding(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
 				"CredentialsRemoved", fmt.Sprintf("it asks for a password that AccessPolicy %s/%s has checked and "+
 					"removed, so it denies all requests: set forwardCredentials there, or keep only one of the two",

@@ -14,9 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// MissingClassFinding returns a finding if a Gateway's class does not exist, and nil otherwise. A Gateway without a
-// class has no status, because it belongs to no controller. A Gateway of another controller's class has no record, and
-// therefore no finding.
+// MissingClassFinding returns a finding if a Gateway's GatewayClass does not exist, and nil otherwise. No status shows
+// this problem, because no controller is responsible for such a Gateway. For a Gateway whose class belongs to another
+// controller, the result is nil, because Fleetgate stores no record of it.
 func MissingClassFinding(state *assemble.State, k record.Key) *api.Finding {
 	served, _ := state.InEffect("", k)
 	g, ok := served.Value.(*record.Gateway)
@@ -24,7 +24,8 @@ func MissingClassFinding(state *assemble.State, k record.Key) *api.Finding {
 		return nil
 	}
 	for _, p := range g.Problems {
-		if p.Condition == "Accepted" && p.Reason == "Pending" { // Below format.Causes, the problem has no code.
+		// Match the reason, because the problem has no code at format levels below format.Causes.
+		if p.Condition == "Accepted" && p.Reason == "Pending" {
 			f := errorFinding(refOf(k, "Gateway"), "ClassNotFound", p.Message)
 			f.Code, f.Cause = record.CodeClassNotFound, record.Cause{Kind: "GatewayClass", Name: g.Class}
 			return f
@@ -63,8 +64,8 @@ func RefusedGatewayFinding(state *assemble.State, k record.Key) *api.Finding {
 	return conditionFinding(refOf(k, "Gateway"), c, "")
 }
 
-// ParentFinding returns the OrphanFinding of a route's parent. If the parent is a ListenerSet whose Gateway exists, it
-// checks that Gateway.
+// ParentFinding returns a finding if a route's parent is a Gateway whose class does not exist, or a ListenerSet whose
+// Gateway or whose Gateway's class does not exist. Otherwise it returns nil.
 func ParentFinding(state *assemble.State, cluster string, p record.Parent) *api.Finding {
 	k := record.Key{Cluster: cluster, Namespace: p.Namespace, Name: p.Name,
 		Kind: map[string]record.Kind{"Gateway": record.KindGateway, "ListenerSet": record.KindListenerSet}[p.Kind]}
@@ -100,8 +101,8 @@ func BackendRef(k record.Key) api.Ref {
 	return api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name}
 }
 
-// EmptyBackendFinding returns the finding for a backend without a ready endpoint. n is the number of routes that use
-// the backend, and first is the route that the message names.
+// EmptyBackendFinding returns the finding for a backend without a ready endpoint. The message names the route passed as
+// first, and counts the other routes. n is the total number of routes that use the backend.
 func EmptyBackendFinding(k record.Key, first api.Ref, n int) *api.Finding {
 	b, routes := explain.BackendOf(k), fmt.Sprintf("%s %s/%s", first.Kind, first.Namespace, first.Name)
 	if n > 1 {
@@ -111,17 +112,18 @@ func EmptyBackendFinding(k record.Key, first api.Ref, n int) *api.Finding {
 		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: %s", b, routes, checkPodsHint)}
 }
 
-// ownReasons lists the reasons of the errors that this package finds. An edge replica also reports errors from status
-// conditions, which have other reasons.
-var ownReasons = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
+// reasonsNotInConditions lists the reasons of the errors that this package finds and no status condition shows. The
+// failures in an edge replica's view also include errors from status conditions, which have other reasons.
+var reasonsNotInConditions = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
 	"ClassNotFound", "GatewayNotFound", "NoBackend", "CredentialsRemoved"}
 
-// ForRollout returns a copy of v in which the failures that no condition shows are downgraded to warnings. A command
-// that waits for an installation or a rollout must not block on a backend that a tenant has scaled to zero.
+// ForRollout returns a copy of the view in which the failures that no status condition shows are downgraded to
+// warnings. A command that waits for an installation or a rollout uses it, so that the command is not blocked by, for
+// example, a backend that a tenant has scaled to zero.
 func ForRollout(v api.View) api.View {
 	v.Failures, v.Unexamined = slices.Clone(v.Failures), 0
 	for i := range v.Failures {
-		if slices.Contains(ownReasons, v.Failures[i].Reason) {
+		if slices.Contains(reasonsNotInConditions, v.Failures[i].Reason) {
 			v.Failures[i].Severity = api.SeverityWarning
 		}
 	}

@@ -14,9 +14,9 @@ var reasonsFor500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind"
 // statusByReason maps a failure's reason to the HTTP status that an HTTPRoute's requests get, if that is not 500.
 var statusByReason = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401"}
 
-// RequestOutcome returns the value of api.Parent.Requests for a route of the given kind. listener is a failure of the
-// parent's listener, and backend is a failure behind the listener. Either may be nil. Failures are considered in the
-// order in which a request encounters them.
+// RequestOutcome summarizes what happens to a route's requests at one parent, such as "Served" or "503:NoEndpoints",
+// for api.Parent.Requests. kind is the route's kind. The arguments listener and backend are the failures found at the
+// parent's listener and behind it, and may be nil. The failure that a request would meet first determines the result.
 func RequestOutcome(kind string, conditions []api.Condition, listener, backend *api.Finding) string {
 	accepted, programmed := api.FindCondition(conditions, "Accepted"),
 		api.FindCondition(conditions, api.ConditionProgrammed)

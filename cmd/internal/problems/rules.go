@@ -28,7 +28,7 @@ func RuleFindingAt(state *assemble.State, k record.Key, bindings []assemble.Bind
 	if !ok || len(bindings) == 0 {
 		return nil
 	}
-	f := routePasswordFinding(state, route, bindings)
+	f := removedPasswordFindingForRoute(state, route, bindings)
 	for i := 0; f == nil && i < len(route.Rules); i++ {
 		if lacksBackend(route, i) {
 			kind, _, name := translate.ObjectOf(k)
@@ -43,16 +43,16 @@ func RuleFindingAt(state *assemble.State, k record.Key, bindings []assemble.Bind
 	return f
 }
 
-// IsOverruled reports whether other routes take precedence for all of a route's requests. No request can fail because
-// of an overruled route.
+// IsOverruled reports whether other routes take precedence for all requests that a route matches. Such a route receives
+// no requests, so its problems cannot make any request fail.
 func IsOverruled(state *assemble.State, route record.Key) bool {
 	s, _ := state.RouteStatus(route)
 	return slices.ContainsFunc(s.Parents, func(p assemble.ParentStatus) bool { return p.Overruled != "" }) &&
 		!slices.ContainsFunc(s.Parents, func(p assemble.ParentStatus) bool { return p.Attached })
 }
 
-// lacksBackend reports whether rule i fails because it has no backend, rather than for a reason that a condition
-// reports.
+// lacksBackend reports whether the rule at index i fails its requests because it has no backend. It returns false if a
+// problem in the route's conditions already explains the failure.
 func lacksBackend(route *record.Route, i int) bool {
 	explains := func(p record.Problem) bool { return p.Rule == i || p.Rule < 0 || p.Reason == record.ReasonNotEnforced }
 	if slices.ContainsFunc(record.WithoutNotices(route.Problems), explains) {
@@ -62,12 +62,15 @@ func lacksBackend(route *record.Route, i int) bool {
 	if kind := route.Object.Kind; kind != "HTTPRoute" && kind != "GRPCRoute" {
 		return len(rule.Stream) == 0
 	}
-	responds := func(a record.Attached) bool { return slices.Contains(a.Rules, i) && hasSetting(a, "directResponse") }
+	responds := func(a record.Attached) bool {
+		return slices.Contains(a.Rules, i) && policySetsField(a, "directResponse")
+	}
 	if slices.ContainsFunc(route.Policies, responds) {
 		return false
 	}
-	// Find the rule's own Envoy route. The Envoy routes for the rule's filters come before it. The Envoy routes for
-	// paths that an AccessPolicy answers itself, such as the OIDC callback, come after it.
+	// A rule compiles to several Envoy routes, in this order: those for its filters, the one that serves the rule, and
+	// those for paths that an AccessPolicy answers itself, such as the OIDC callback. Search backwards for the one that
+	// serves the rule.
 	for _, m := range slices.Backward(rule.Matches) {
 		var r routev3.Route
 		if proto.Unmarshal(m.Bytes, &r) == nil && !strings.HasPrefix(path.Base(r.Name), "policy-") {
@@ -77,7 +80,7 @@ func lacksBackend(route *record.Route, i int) bool {
 	return false
 }
 
-func hasSetting(a record.Attached, field string) bool {
+func policySetsField(a record.Attached, field string) bool {
 	return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == field })
 }
 

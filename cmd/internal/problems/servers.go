@@ -17,20 +17,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// AuthServer is an external authorization server that must allow a request.
+// AuthServer is an external authorization server, which Envoy asks whether to allow a request, together with the object
+// that uses it.
 type AuthServer struct {
 	Backend record.Key
 	UsedBy  api.Ref // an AccessPolicy, or an object with an ExternalAuth filter
 }
 
-func newAuthServer(backend record.Key, asker record.Object) AuthServer {
-	return AuthServer{backend, api.Ref{Cluster: backend.Cluster, Kind: asker.Kind, Namespace: asker.Namespace,
-		Name: asker.Name}}
+func newAuthServer(backend record.Key, usedBy record.Object) AuthServer {
+	return AuthServer{backend, api.Ref{Cluster: backend.Cluster, Kind: usedBy.Kind, Namespace: usedBy.Namespace,
+		Name: usedBy.Name}}
 }
 
 // PolicyAuthServers returns the authorization servers that the given AccessPolicies call.
-func PolicyAuthServers(guards []record.Attached) (out []AuthServer) {
-	for _, a := range guards {
+func PolicyAuthServers(policies []record.Attached) (out []AuthServer) {
+	for _, a := range policies {
 		if a.Guard == nil {
 			continue
 		}
@@ -63,8 +64,9 @@ func listenerAuthServers(owner record.Object, l record.Listener) (out []AuthServ
 	return out
 }
 
-// servedListeners returns the listeners of a Gateway or a ListenerSet that forward requests.
-func servedListeners(state *assemble.State, k record.Key) (owner record.Object, out []record.Listener) {
+// forwardingListeners returns those listeners of a Gateway or ListenerSet whose Programmed condition is not False. It
+// also returns the object that owns them.
+func forwardingListeners(state *assemble.State, k record.Key) (owner record.Object, out []record.Listener) {
 	kind, listeners, statuses, _ := listenersWithStatus(state, k)
 	for _, l := range listeners {
 		if slices.ContainsFunc(statuses, func(s gatewayv1.ListenerStatus) bool {
@@ -83,11 +85,12 @@ func AuthServersOf(state *assemble.State, k record.Key) (out []AuthServer) {
 	if route, ok := served.Value.(*record.Route); ok {
 		return routeAuthServers(state, k, route)
 	}
-	owner, listeners := servedListeners(state, k)
+	owner, listeners := forwardingListeners(state, k)
 	for _, l := range listeners {
 		out = append(out, listenerAuthServers(owner, l)...)
 	}
-	// A Gateway without served listeners is not skipped, because its policies also protect its ListenerSets.
+	// A ListenerSet's policies have no effect if none of its listeners forwards requests. A Gateway's policies still
+	// do, because they also protect its ListenerSets.
 	if listeners == nil && k.Kind == record.KindListenerSet {
 		return nil
 	}
@@ -129,7 +132,7 @@ func ListenerBindings(state *assemble.State, k record.Key) (out []assemble.Bindi
 	if gateway, _, isSet := state.ParentOf(k); isSet {
 		at.Gateway, at.Set = gateway, &k
 	}
-	_, listeners := servedListeners(state, k)
+	_, listeners := forwardingListeners(state, k)
 	for _, l := range listeners {
 		at.Listener, at.Port, at.UDP, at.Hostname = l.Name, l.Port, l.Protocol == "UDP", l.Hostname
 		out = append(out, at)
@@ -144,16 +147,16 @@ const codeFilterServerEmpty = "FilterServerEmpty"
 // NoEndpointsFinding returns the finding for an authorization server that has no ready endpoint. others is the number
 // of objects besides s.UsedBy that use the server.
 func (s AuthServer) NoEndpointsFinding(others int) *api.Finding {
-	asker := fmt.Sprintf("%s %s/%s", s.UsedBy.Kind, s.UsedBy.Namespace, s.UsedBy.Name)
+	usedBy := fmt.Sprintf("%s %s/%s", s.UsedBy.Kind, s.UsedBy.Namespace, s.UsedBy.Name)
 	code := ""
 	if s.UsedBy.Kind != "AccessPolicy" {
-		asker, code = "an ExternalAuth filter of "+asker, codeFilterServerEmpty
+		usedBy, code = "an ExternalAuth filter of "+usedBy, codeFilterServerEmpty
 	}
 	if others > 0 {
-		asker += fmt.Sprintf(", and is needed by %d more", others)
+		usedBy += fmt.Sprintf(", and is needed by %d more", others)
 	}
 	f := errorFinding(BackendRef(s.Backend), "NoEndpoints", fmt.Sprintf(
-		"%s has no ready endpoint; it is the authorization server of %s: %s", explain.BackendOf(s.Backend), asker,
+		"%s has no ready endpoint; it is the authorization server of %s: %s", explain.BackendOf(s.Backend), usedBy,
 		checkPodsHint))
 	f.Code = code
 	return f

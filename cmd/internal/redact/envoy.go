@@ -18,8 +18,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// Resource returns an Envoy resource as JSON, or nil if the resource is a secret. It redacts all inline data. It also
-// redacts the values of headers and query parameters that the resource sets or matches, except for nonSecretHeaders.
+// Resource returns an Envoy resource as JSON, or nil if the resource is a secret or is encrypted. It redacts every
+// field whose name begins with "inline_". It also redacts the values of headers and query parameters that the resource
+// sets or matches, except for the headers in nonSecretHeaders.
 func Resource(r resource.Resource) (json.RawMessage, error) {
 	if r.Type == resource.Secret || r.Sealed {
 		return nil, nil
@@ -38,7 +39,7 @@ var nonSecretHeaders = []string{":authority", ":method", ":scheme", ":status", "
 
 // decodeAndRedact decodes a message and removes everything that may be secret. It returns an error for an unknown
 // message type.
-func decodeAndRedact(url string, b []byte, all bool) (proto.Message, error) {
+func decodeAndRedact(url string, b []byte, redactAll bool) (proto.Message, error) {
 	typ, err := protoregistry.GlobalTypes.FindMessageByURL(url)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", url, err)
@@ -47,30 +48,31 @@ func decodeAndRedact(url string, b []byte, all bool) (proto.Message, error) {
 	if err := proto.Unmarshal(b, m.Interface()); err != nil {
 		return nil, err
 	}
-	return m.Interface(), redactMessage(m, all)
+	return m.Interface(), redactMessage(m, redactAll)
 }
 
-// redactMessage removes everything that may be secret from a message. If all is set, it redacts every string and bytes
-// field.
-func redactMessage(m protoreflect.Message, all bool) (err error) {
+// redactMessage removes everything that may be secret from a message. If redactAll is set, it redacts every string and
+// bytes field.
+func redactMessage(m protoreflect.Message, redactAll bool) (err error) {
 	if packed, ok := m.Interface().(*anypb.Any); ok {
-		return redactAny(packed, all)
+		return redactAny(packed, redactAll)
 	}
 	name, secret := hasSecretValue(m)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		err = redactField(m, f, v, all || secret && f.Name() != name || strings.HasPrefix(string(f.Name()), "inline_"))
+		err = redactField(m, f, v, redactAll || secret && f.Name() != name || strings.HasPrefix(string(f.Name()), "inline_"))
 		return err == nil
 	})
 	return err
 }
 
-// redactAny is like redactMessage, for an Any. An empty Any only enables a filter, and is left unchanged. An Any that
-// cannot be decoded is replaced entirely, so that the rest of the resource can still be shown.
-func redactAny(packed *anypb.Any, all bool) (err error) {
+// redactAny is like redactMessage, for an Any. An empty Any is left unchanged, because its only purpose is to enable a
+// filter. An Any that cannot be decoded is replaced with a placeholder, so that the rest of the resource can still be
+// shown.
+func redactAny(packed *anypb.Any, redactAll bool) (err error) {
 	if packed.TypeUrl == "" && len(packed.Value) == 0 {
 		return nil
 	}
-	inner, err := decodeAndRedact(packed.TypeUrl, packed.Value, all)
+	inner, err := decodeAndRedact(packed.TypeUrl, packed.Value, redactAll)
 	if err != nil {
 		return packed.MarshalFrom(wrapperspb.String(Placeholder + " unreadable " + packed.TypeUrl))
 	}
@@ -97,20 +99,20 @@ func hasSecretValue(m protoreflect.Message) (name protoreflect.Name, secret bool
 	return name, f == nil || !slices.Contains(nonSecretHeaders, strings.ToLower(m.Get(f).String()))
 }
 
-func redactField(m protoreflect.Message, f protoreflect.FieldDescriptor, v protoreflect.Value, all bool) (err error) {
+func redactField(m protoreflect.Message, f protoreflect.FieldDescriptor, v protoreflect.Value, redactAll bool) (err error) {
 	switch {
 	case f.IsMap() && f.MapValue().Message() != nil:
 		v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
-			err = redactMessage(v.Message(), all)
+			err = redactMessage(v.Message(), redactAll)
 			return err == nil
 		})
 	case f.IsList() && f.Message() != nil:
 		for i := 0; i < v.List().Len() && err == nil; i++ {
-			err = redactMessage(v.List().Get(i).Message(), all)
+			err = redactMessage(v.List().Get(i).Message(), redactAll)
 		}
 	case f.Message() != nil && !f.IsMap():
-		err = redactMessage(v.Message(), all)
-	case !all:
+		err = redactMessage(v.Message(), redactAll)
+	case !redactAll:
 	case f.IsList() || f.IsMap():
 		m.Clear(f)
 	case f.Kind() == protoreflect.StringKind:

@@ -12,8 +12,9 @@ import (
 // Placeholder replaces each redacted value.
 const Placeholder = "[redacted]"
 
-// secretPatterns match secrets in text that has no newlines or quotes, so that redacted JSON stays valid. For speed, a
-// pattern is tried only if the text contains its hint.
+// secretPatterns lists the formats of secrets. Text splits its input at newlines and quotes before it applies them, so
+// that no match spans two JSON strings and the JSON stays valid. For speed, a pattern is tried only on text that
+// contains the substring in its hint field.
 var secretPatterns = []struct {
 	hint        string
 	pattern     *regexp.Regexp
@@ -26,7 +27,8 @@ var secretPatterns = []struct {
 	{"SHA}", regexp.MustCompile(`\{S?SHA\}[\w+/=]{12,}`), Placeholder},
 	{"=", regexp.MustCompile(`(?i)((?:password|secret|token|api[-_]?key|signature)=)[^\s\\&]+`), "${1}" + Placeholder},
 	{"://", regexp.MustCompile(`://[^\s\\/]+@`), "://" + Placeholder + "@"},
-	// Any URL parameter may be a key, or another URL that contains a key. JSON may escape the ampersand.
+	// Redact the whole query of a URL: any parameter may be an API key, or another URL that contains one. JSON may
+	// escape the ampersand as \u0026.
 	{"?", regexp.MustCompile(`(://[^\s\\?]+\?)(?:[^\s\\]|\\u0026)+`), "${1}" + Placeholder},
 }
 

@@ -4,8 +4,8 @@
 // that it makes fail closed, and a deleted Service in the conditions of all its routes. Without grouping, one error
 // would fill the list of problems.
 //
-// The package reads only codes and causes. A finding without them is left unchanged. Below format.Causes, that applies
-// to most findings.
+// Grouping relies on the Code and Cause fields of a finding, and leaves a finding without them unchanged. At format
+// levels below format.Causes, most findings lack these fields.
 package rootcause
 
 import (
@@ -37,27 +37,28 @@ func IsFailClosed(reason string) bool {
 	return reason == "InvalidPolicy" || reason == record.ReasonNotEnforced
 }
 
-// IsSecondary reports whether a code marks a finding whose cause has a finding of its own. The cause's finding tells
-// the user what to do.
+// IsSecondary reports whether a finding with this code is only the consequence of a problem in another object. That
+// other object has its own finding, which tells the user what to do.
 func IsSecondary(code string) bool {
 	return slices.Contains([]string{record.CodePolicyInvalid, record.CodeSectionNotFound, record.CodeListenerClosed,
 		record.CodeParentNotAccepted}, code)
 }
 
-// Fold returns one item for each root cause, in the original order. read returns the finding of an item.
+// Fold merges the items that have the same root cause into one item, and keeps the original order. The function read
+// extracts an item's Finding.
 //
-// If findings of other objects were folded into an item, Fold replaces the item with the result of amend. amend
-// receives the item, the folded items (its effects), and a text to append to the item's message. The text names the
-// first effect.
+// If an item has absorbed items about other objects, called its effects, Fold replaces the item with the result of
+// amend. amend receives the item, its effects, and a text to append to the item's message. The text names one affected
+// object and counts the rest.
 func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T, text string) T) (out []T) {
-	l := findingList{findings: make([]Finding, 0, len(all)), folded: make([]bool, len(all)), effects: map[int][]int{}}
+	l := findingList{findings: make([]Finding, 0, len(all)), isFolded: make([]bool, len(all)), effectsByCause: map[int][]int{}}
 	for _, item := range all {
 		l.findings = append(l.findings, read(item))
 	}
 	l.foldSecondary()
 	l.foldSameCause()
 	for i, item := range all {
-		if l.folded[i] {
+		if l.isFolded[i] {
 			continue
 		}
 		if positions := l.effectsOf(i); positions != nil {
@@ -74,19 +75,22 @@ func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T,
 
 // findingList holds findings, and records by index which findings are effects of which cause.
 type findingList struct {
-	findings []Finding
-	folded   []bool
-	effects  map[int][]int
+	findings       []Finding
+	isFolded       []bool
+	effectsByCause map[int][]int
 }
 
 func (l *findingList) fold(effect, cause int) {
-	l.folded[effect], l.effects[cause] = true, append(l.effects[cause], effect)
+	l.isFolded[effect], l.effectsByCause[cause] = true, append(l.effectsByCause[cause], effect)
 }
 
-// foldSecondary folds each secondary finding into the first finding about its cause. The routes of a listener that
-// fails closed are dropped without being counted, because the finding of the listener's owner covers them.
+// foldSecondary folds each finding for which IsSecondary holds into the first finding about the object that caused it.
+// A route's finding that its listener fails closed is dropped, and not counted as an effect, if the listener's owner
+// has a finding. That finding already covers all routes of the listener.
 func (l *findingList) foldSecondary() {
-	causes := map[Object]bool{} // Index only the causes, because a long list may have few secondary findings.
+	// The objects that secondary findings name as their cause. Only these are indexed below, because they may be a
+	// small part of a long list.
+	causes := map[Object]bool{}
 	for _, f := range l.findings {
 		if IsSecondary(f.Code) {
 			causes[f.causeObject()] = true
@@ -108,13 +112,14 @@ func (l *findingList) foldSecondary() {
 	for i, f := range l.findings {
 		cause := f.causeObject()
 		at, found := first[cause]
-		if f.Code == record.CodeSectionNotFound { // Another finding about the policy would not say what to correct.
+		// Only the policy's finding about the missing section says what to correct.
+		if f.Code == record.CodeSectionNotFound {
 			at, found = ofSection[cause]
 		}
 		switch {
 		case !IsSecondary(f.Code) || f.Cause == record.Cause{}:
 		case f.Code == record.CodeListenerClosed:
-			l.folded[i] = hasFinding[cause]
+			l.isFolded[i] = hasFinding[cause]
 		case found:
 			l.fold(i, at)
 		}
@@ -136,10 +141,10 @@ func (l *findingList) foldSameCause() {
 		}
 	}
 	for _, positions := range alike {
-		// Prefer the finding with the widest impact: a policy that makes a Gateway fail closed matters more than a
-		// route.
+		// Keep the finding with the widest impact. For example, the finding of a policy that makes a Gateway fail
+		// closed matters more than the finding of one route.
 		first := slices.MinFunc(positions, func(i, j int) int {
-			return cmp.Or(l.findings[i].Rank()-l.findings[j].Rank(), l.compare(i, j))
+			return cmp.Or(l.findings[i].Rank()-l.findings[j].Rank(), l.compareSubjects(i, j))
 		})
 		for _, i := range positions {
 			if i != first {
@@ -152,21 +157,22 @@ func (l *findingList) foldSameCause() {
 // effectsOf returns the indexes of the findings about other objects that were folded into a cause. Direct effects come
 // first, sorted, followed by the effects of those effects.
 func (l *findingList) effectsOf(cause int) (out []int) {
-	for level := l.effects[cause]; level != nil; {
+	for level := l.effectsByCause[cause]; level != nil; {
 		var next []int
-		for _, i := range slices.SortedFunc(slices.Values(level), l.compare) {
+		for _, i := range slices.SortedFunc(slices.Values(level), l.compareSubjects) {
 			if l.findings[i].Subject != l.findings[cause].Subject {
 				out = append(out, i)
 			}
-			next = append(next, l.effects[i]...)
+			next = append(next, l.effectsByCause[i]...)
 		}
 		level = next
 	}
 	return out
 }
 
-// compare orders Gateways first, then ListenerSets, routes and policies.
-func (l *findingList) compare(i, j int) int {
+// compareSubjects orders the findings at two indexes by the kind of their subject: Gateways first, then ListenerSets,
+// routes and policies. Ties are broken by namespace and name.
+func (l *findingList) compareSubjects(i, j int) int {
 	rank := func(o Object) int {
 		return slices.IndexFunc([]string{"Gateway", "ListenerSet", "Route", ""},
 			func(kind string) bool { return strings.HasSuffix(o.Kind, kind) })
@@ -184,7 +190,7 @@ func (l *findingList) describeEffects(cause int, effects []int) string {
 	}
 	first, does, more := l.findings[effects[0]].Subject, "also affects", " and"
 	closed := slices.IndexFunc(effects, func(i int) bool {
-		return IsFailClosed(l.findings[i].Reason) && slices.Contains(l.effects[cause], i)
+		return IsFailClosed(l.findings[i].Reason) && slices.Contains(l.effectsByCause[cause], i)
 	})
 	if l.findings[cause].Subject.Kind == record.AccessPolicy && closed >= 0 {
 		first, does, more = l.findings[effects[closed]].Subject, "closes", ", and affects"
@@ -204,7 +210,7 @@ var rankByKind = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "Acces
 // make requests fail by itself, such as a cluster that is not being read.
 func (f Finding) Rank() int {
 	unused := f.Reason == "TargetNotFound" && f.Code != record.CodeSectionNotFound
-	// The Envoys keep running unchanged.
+	// With invalid parameters, the Envoys keep running with their previous settings.
 	asBefore := f.Reason == "InvalidParameters" && f.Code != record.CodeAddressesUnknown
 	if unused || asBefore {
 		return 1

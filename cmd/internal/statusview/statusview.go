@@ -1,5 +1,6 @@
-// Package statusview prepares the status of an object for display. The commands, the console, translate and plan all
-// use it, so they name parents and choose conditions in the same way. Its functions are pure.
+// Package statusview prepares the status of an object for display. The console and the commands, including `fleetgate
+// translate` and `fleetgate plan`, all use it, so they name parents and choose conditions in the same way. Its
+// functions are pure.
 package statusview
 
 import (
@@ -45,8 +46,8 @@ func MissingParent(name string, generation int64) api.Parent {
 	return api.Parent{Parent: name, Conditions: []api.Condition{c.Graded()}}
 }
 
-// Parents returns the entries of a route's status, followed by entries for its missing parents. ours reports whether a
-// controller name belongs to Fleetgate.
+// Parents returns an entry for each parent in a route's Kubernetes status, followed by entries for the parents that do
+// not exist. The function ours reports whether a controller name belongs to Fleetgate.
 func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 	ours func(gatewayv1.GatewayController) bool) []api.Parent {
 	out := []api.Parent{}
@@ -58,7 +59,7 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 		for _, own := range s.Parents {
 			if len(own.Problems) > 0 && parent.Controller == "" &&
 				Parent(own.Ref, s.Object.Namespace, nil).Name() == parent.Name() {
-				withCauses(parent.Conditions, own.Problems)
+				addConditionCauses(parent.Conditions, own.Problems)
 			}
 		}
 		out = append(out, parent)
@@ -69,14 +70,16 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 	return out
 }
 
-// ComposedParents is like Parents, but uses the status that the status writer would write.
+// ComposedParents is like Parents, but computes the route's Kubernetes status, as the status writer would, instead of
+// taking it as an argument.
 func ComposedParents(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
 	return Parents(s, status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil),
 		func(gatewayv1.GatewayController) bool { return true })
 }
 
 // ParentWithoutProxies returns the entry for a route's parent without considering the state of any proxy. The entry has
-// the condition api.ConditionProgrammed only if another route is served instead, or if the listener fails closed.
+// an api.ConditionProgrammed condition only if that is certain to be False: another route is served instead, or the
+// listener fails closed.
 func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Parent {
 	out := Parent(p.Ref, route.Namespace, p.Conditions)
 	never := func(reason, message string) {
@@ -88,7 +91,7 @@ func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Pare
 	} else if p.Closed != "" {
 		never(cmp.Or(p.ClosedReason, record.ReasonNotEnforced), p.Closed)
 	}
-	withCauses(out.Conditions, p.Problems)
+	addConditionCauses(out.Conditions, p.Problems)
 	return out
 }
 
@@ -106,7 +109,7 @@ func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 		if !ours(a.ControllerName) {
 			ancestor.Controller = string(a.ControllerName)
 		} else {
-			withCauses(ancestor.Conditions, problems)
+			addConditionCauses(ancestor.Conditions, problems)
 		}
 		out = append(out, ancestor)
 	}

@@ -9,45 +9,45 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// maxAbsentClaims limits the number of series in AbsentClaims, because tenants choose the label values.
-const maxAbsentClaims = 1000
+// maxAbsentClaimSeries limits the number of series in AbsentClaims, because tenants choose the label values.
+const maxAbsentClaimSeries = 1000
 
-var absentClaims = newDesc("login_absent_claims_total", "Logins that lacked a claim which their AccessPolicy reads.",
+var absentClaimsDesc = newDesc("login_absent_claims_total", "Logins that lacked a claim which their AccessPolicy reads.",
 	[]string{"policy_namespace", "policy", "claim"})
 
-// AbsentClaims counts the logins that lack a claim which their AccessPolicy reads. Only the agent sees these logins.
-// The zero value is ready for use.
+// AbsentClaims counts the OIDC logins whose token lacks a claim that the AccessPolicy reads. The count is kept by the
+// agent that runs next to Envoy, because only the agent sees these logins. The zero value is ready for use.
 type AbsentClaims struct {
 	mu     sync.Mutex
-	counts map[absentClaim]uint64
+	counts map[absentClaimLabels]uint64
 }
 
-type absentClaim struct{ namespace, policy, claim string }
+type absentClaimLabels struct{ namespace, policy, claim string }
 
-// Add counts a login that lacks a claim. policy has the form NAMESPACE/NAME. Once there are maxAbsentClaims series, new
+// Add counts a login that lacks a claim. policy has the form NAMESPACE/NAME. Once there are maxAbsentClaimSeries series, new
 // label values are counted in a series with empty labels.
 func (a *AbsentClaims) Add(policy, claim string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	k := absentClaim{claim: claim}
+	k := absentClaimLabels{claim: claim}
 	k.namespace, k.policy, _ = strings.Cut(policy, "/")
 	if a.counts == nil {
-		a.counts = map[absentClaim]uint64{}
+		a.counts = map[absentClaimLabels]uint64{}
 	}
-	if a.counts[k] == 0 && len(a.counts) >= maxAbsentClaims {
-		k = absentClaim{}
+	if a.counts[k] == 0 && len(a.counts) >= maxAbsentClaimSeries {
+		k = absentClaimLabels{}
 	}
 	a.counts[k]++
 }
 
 // Describe implements prometheus.Collector.
-func (a *AbsentClaims) Describe(out chan<- *prometheus.Desc) { out <- absentClaims }
+func (a *AbsentClaims) Describe(out chan<- *prometheus.Desc) { out <- absentClaimsDesc }
 
 // Collect implements prometheus.Collector.
 func (a *AbsentClaims) Collect(out chan<- prometheus.Metric) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for k, n := range a.counts {
-		out <- counter(absentClaims, n, k.namespace, k.policy, k.claim)
+		out <- counter(absentClaimsDesc, n, k.namespace, k.policy, k.claim)
 	}
 }

@@ -26,13 +26,13 @@ var (
 	}
 	handshakeCauses = causeByCounter{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
 
-	backendFailureStat = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendCauses.pattern() + `)$`)
+	backendFailureStatPattern = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendCauses.namesPattern() + `)$`)
 	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
-	handshakeStat = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeCauses.pattern() + `)$`)
+	handshakeStatPattern = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeCauses.namesPattern() + `)$`)
 )
 
-// pattern returns a regular expression for the names of the counters.
-func (c causeByCounter) pattern() string {
+// namesPattern returns a regular expression for the names of the counters.
+func (c causeByCounter) namesPattern() string {
 	return strings.ReplaceAll(strings.Join(slices.Sorted(maps.Keys(c)), "|"), ".", `\.`)
 }
 
@@ -46,15 +46,16 @@ func (f *failureCounts) add(cause string, n uint64) {
 	(*f)[cause] += n
 }
 
-// addFailure adds a statistic to the snapshot if it is a failure counter, and reports whether it is.
+// addFailure adds a statistic to the snapshot if the statistic counts backend or TLS handshake failures. It reports
+// whether the statistic is such a counter.
 func (s *snapshot) addFailure(name string, n uint64) bool {
-	if m := backendFailureStat.FindStringSubmatch(name); m != nil {
+	if m := backendFailureStatPattern.FindStringSubmatch(name); m != nil {
 		if b := parseBackend(m[1]); b.kind != "" {
 			getOrCreate(s.backends, b).failures.add(backendCauses[m[2]], n)
 		}
 		return true
 	}
-	m := handshakeStat.FindStringSubmatch(name)
+	m := handshakeStatPattern.FindStringSubmatch(name)
 	if m != nil {
 		getOrCreate(s.tlsFailures, m[1]).add(handshakeCauses[m[2]], n)
 	}

@@ -34,25 +34,27 @@ func parseBackend(cluster string) backend {
 	return b
 }
 
-// match identifies an Envoy route: one match of one rule.
-type match struct{ namespace, kind, route, rule, match string }
+// routeMatch identifies an Envoy route: one match of one rule.
+type routeMatch struct{ namespace, kind, route, rule, match string }
 
 var matchLabels = []string{"route_namespace", "route_kind", "route", "rule", "match"}
 
-func (m match) labels() []string { return []string{m.namespace, m.kind, m.route, m.rule, m.match} }
+func (m routeMatch) labels() []string { return []string{m.namespace, m.kind, m.route, m.rule, m.match} }
 
-// parseMatch parses a record.Match.Name. For Fleetgate's own Envoy routes, it sets only the route field.
-func parseMatch(name string) match {
+// parseMatch parses the name of an Envoy route (record.Match.Name), which has the form KIND/NAMESPACE/ROUTE/RULE/MATCH.
+// The Envoy routes that Fleetgate adds itself have other names, for which it sets only the route field.
+func parseMatch(name string) routeMatch {
 	parts := strings.SplitN(name, "/", 5)
 	if len(parts) < 5 {
-		return match{route: name}
+		return routeMatch{route: name}
 	}
-	return match{kind: parts[0], namespace: parts[1], route: parts[2], rule: parts[3], match: parts[4]}
+	return routeMatch{kind: parts[0], namespace: parts[1], route: parts[2], rule: parts[3], match: parts[4]}
 }
 
-// outcome identifies the requests of a match that had the same backend and the same status.
-type outcome struct {
-	match            match
+// requestOutcome identifies the requests that matched the same Envoy route, went to the same backend and got the same
+// status.
+type requestOutcome struct {
+	match            routeMatch
 	backend          backend
 	code, grpcStatus string
 }

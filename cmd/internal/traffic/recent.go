@@ -11,22 +11,25 @@ import (
 )
 
 const (
-	// window is the longest period that an Answer covers.
-	window = 5 * time.Minute
-	// spanLength is the step by which the window moves. Two consecutive spans together are always longer than
-	// spanLength, which bounds the number of spans.
+	// maxAnswerPeriod is the longest period that an Answer covers.
+	maxAnswerPeriod = 5 * time.Minute
+	// spanLength is the granularity at which old counts are dropped. Readings are added to the newest span until that
+	// span is longer than spanLength, which bounds the number of spans.
 	spanLength = 30 * time.Second
-	// The pause after a reading is pauseFactor times the duration of the reading, clamped to these bounds. The pause
-	// matters because Envoy lists its statistics on the thread that applies its configuration.
+	// After reading Envoy's counters, RecentCounter pauses for pauseFactor times as long as the reading took, but for
+	// at least shortestPause and at most longestPause. The pause matters because Envoy lists its statistics on the
+	// thread that applies its configuration.
 	shortestPause, longestPause, pauseFactor = 2 * time.Second, time.Minute, 20
-	// readWait is how long Answer waits for a reading to finish.
-	readWait = 500 * time.Millisecond
+	// maxWaitForReading is how long RecentCounter.Answer waits for a reading of Envoy's counters to finish.
+	maxWaitForReading = 500 * time.Millisecond
 )
 
-// Query is the JSON request that a replica sends to an agent. Like Answer, it may only gain optional fields.
+// Query is the JSON request for request counts that a replica sends to the agent next to an Envoy. The two may run
+// different releases, so Query and Answer may only gain optional fields.
 type Query struct {
 	Keys []Key `json:"keys"`
-	// SentTo names a member cluster. If it is set, the query asks only for Answer.Totals.
+	// SentTo names a member cluster that is being drained. If it is set, Keys is ignored, and the answer has only
+	// Totals.
 	SentTo string `json:"sentTo,omitempty"`
 	// OutsideCluster means that the Envoy runs outside the cluster SentTo, so the answer may omit Totals.Served.
 	OutsideCluster bool `json:"elsewhere,omitempty"`
@@ -40,24 +43,25 @@ type Answer struct {
 }
 
 // RecentCounter counts an Envoy's recent responses for as long as it receives queries. It reads Envoy's counters only
-// after a query, and all queries share the readings. It discards its data one window after the last reading.
+// when a query arrives, and answers all queries from the same readings. It discards its data after five minutes without
+// a reading.
 type RecentCounter struct {
 	client   *http.Client
 	adminURL string
 
-	mu          sync.Mutex
-	readDone    chan struct{} // closed when the current reading ends; nil if none is running
-	nextReadAt  time.Time     // when the next reading may begin
-	lastReading counters      // nil if there is no reading to compare with
-	lastReadAt  time.Time
-	spans       []span // oldest first; each span ends where the next begins, and the last ends at lastReadAt
-	expiry      *time.Timer
+	mu           sync.Mutex
+	readDone     chan struct{} // closed when the current reading ends; nil if none is running
+	nextReadAt   time.Time     // when the next reading may begin
+	lastReading  envoyCounters // nil if there is no reading to compare with
+	lastReadAt   time.Time
+	spans        []span // oldest first; each span ends where the next begins, and the last ends at lastReadAt
+	discardTimer *time.Timer
 }
 
 // span holds the responses that were counted from its start time until the next span.
 type span struct {
 	start time.Time
-	counts
+	countsByKey
 }
 
 // NewRecentCounter returns a RecentCounter for the Envoy whose admin interface is at the URL admin.
@@ -68,12 +72,12 @@ func NewRecentCounter(transport http.RoundTripper, admin string) *RecentCounter 
 // Answer returns the counts that q asks for. The answer is empty until the counters have been read twice.
 func (r *RecentCounter) Answer(q Query) Answer {
 	if q.SentTo != "" {
-		return r.totals(q)
+		return r.answerDrainQuery(q)
 	}
-	if done := r.refresh(); done != nil {
+	if done := r.startReadingIfDue(); done != nil {
 		select {
 		case <-done:
-		case <-time.After(readWait):
+		case <-time.After(maxWaitForReading):
 		}
 	}
 	r.mu.Lock()
@@ -81,10 +85,10 @@ func (r *RecentCounter) Answer(q Query) Answer {
 	if len(r.spans) == 0 {
 		return Answer{}
 	}
-	out := counts{}
+	out := countsByKey{}
 	for _, k := range slices.Compact(slices.Sorted(slices.Values(q.Keys))) {
 		for _, s := range r.spans {
-			if n, ok := s.counts[k]; ok {
+			if n, ok := s.countsByKey[k]; ok {
 				out.add(k, n)
 			}
 		}
@@ -92,14 +96,14 @@ func (r *RecentCounter) Answer(q Query) Answer {
 	return Answer{Seconds: r.lastReadAt.Sub(r.spans[0].start).Seconds(), Counts: out}
 }
 
-// totals reads the counters that show the progress of a member cluster's drain.
-func (r *RecentCounter) totals(q Query) Answer {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*readWait)
+// answerDrainQuery reads the counters that show the progress of a member cluster's drain.
+func (r *RecentCounter) answerDrainQuery(q Query) Answer {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*maxWaitForReading)
 	defer cancel()
-	sent, err := readSent(ctx, r.client, r.adminURL, q.SentTo)
+	sent, err := readSentCounts(ctx, r.client, r.adminURL, q.SentTo)
 	var served uint64
 	if err == nil && !q.OutsideCluster {
-		served, err = readServed(ctx, r.client, r.adminURL)
+		served, err = readServedTotal(ctx, r.client, r.adminURL)
 	}
 	if err != nil {
 		return Answer{}
@@ -107,20 +111,20 @@ func (r *RecentCounter) totals(q Query) Answer {
 	return Answer{Totals: &Totals{Sent: sent, Served: served}}
 }
 
-// refresh starts a reading if one is due. It returns a channel that is closed when that reading ends, or nil if it
+// startReadingIfDue starts a reading if one is due. It returns a channel that is closed when that reading ends, or nil if it
 // started none.
-func (r *RecentCounter) refresh() <-chan struct{} {
+func (r *RecentCounter) startReadingIfDue() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.readDone != nil || time.Now().Before(r.nextReadAt) {
 		return nil
 	}
 	r.readDone = make(chan struct{})
-	go r.read()
+	go r.takeReading()
 	return r.readDone
 }
 
-func (r *RecentCounter) read() {
+func (r *RecentCounter) takeReading() {
 	began := time.Now()
 	all, err := readCounters(context.Background(), r.client, r.adminURL)
 	now := time.Now()
@@ -133,28 +137,28 @@ func (r *RecentCounter) read() {
 		return
 	}
 	r.addReading(all, now)
-	if r.expiry == nil {
-		r.expiry = time.AfterFunc(window, r.expire)
+	if r.discardTimer == nil {
+		r.discardTimer = time.AfterFunc(maxAnswerPeriod, r.discardIfStale)
 	}
-	r.expiry.Reset(window)
+	r.discardTimer.Reset(maxAnswerPeriod)
 }
 
 // addReading adds the increase since the last reading, and drops expired spans. The caller holds mu.
-func (r *RecentCounter) addReading(all counters, now time.Time) {
+func (r *RecentCounter) addReading(all envoyCounters, now time.Time) {
 	if r.lastReading != nil {
 		if len(r.spans) == 0 || now.Sub(r.spans[len(r.spans)-1].start) > spanLength {
-			r.spans = append(r.spans, span{r.lastReadAt, counts{}})
+			r.spans = append(r.spans, span{r.lastReadAt, countsByKey{}})
 		}
 		r.spans[len(r.spans)-1].addIncrease(r.lastReading, all)
 	}
 	r.lastReading, r.lastReadAt = all, now
-	r.spans = slices.DeleteFunc(r.spans, func(s span) bool { return now.Sub(s.start) > window })
+	r.spans = slices.DeleteFunc(r.spans, func(s span) bool { return now.Sub(s.start) > maxAnswerPeriod })
 }
 
-func (r *RecentCounter) expire() {
+func (r *RecentCounter) discardIfStale() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.lastReadAt) >= window {
+	if time.Since(r.lastReadAt) >= maxAnswerPeriod {
 		r.lastReading, r.spans = nil, nil
 	}
 }

@@ -19,7 +19,7 @@ import (
 // fakeEnvoy lists its counters.
 type fakeEnvoy struct {
 	mu       sync.Mutex
-	counters counters // nil = it is down
+	counters envoyCounters // nil = it is down
 	delay    time.Duration
 	readings int
 }
@@ -48,7 +48,7 @@ var web = BackendKey("Service", "shop", "web", "80")
 
 func TestRecentCountsFromTheFirstQuestion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		envoy := &fakeEnvoy{counters: counters{served: 1000}}
+		envoy := &fakeEnvoy{counters: envoyCounters{served: 1000}}
 		r := NewRecentCounter(envoy, "http://envoy")
 		cart := RouteKey("HTTPRoute", "shop", "cart")
 		want := map[Key]Count{web: {7, 2}, PortKey("HTTPS", "443"): {4, 4}, cart: {4, 1}, RuleKey(cart, "1"): {1, 1},
@@ -60,7 +60,7 @@ func TestRecentCountsFromTheFirstQuestion(t *testing.T) {
 		if got := r.Answer(q); got.Seconds != 0 {
 			t.Errorf("the first answer is %v", got)
 		}
-		envoy.counters = counters{served: 1005, failed: 2, "http.HTTPS_443.downstream_rq_5xx": 4,
+		envoy.counters = envoyCounters{served: 1005, failed: 2, "http.HTTPS_443.downstream_rq_5xx": 4,
 			"cluster.eu/shop/XBackend_a.b/0/h2.upstream_rq_4xx":                         3,
 			"cluster.eu/other/web/80/auto.upstream_rq_2xx":                              9,
 			"routes.requests.route.HTTPRoute/shop/cart/0/0.to_backend.x.code.200.grpc.": 3,
@@ -80,12 +80,12 @@ func TestRecentCountsFromTheFirstQuestion(t *testing.T) {
 func TestRecentCostsOnlyWhileAsked(t *testing.T) {
 	for delay, want := range map[time.Duration]int{0: 300, time.Second: 29} {
 		synctest.Test(t, func(t *testing.T) {
-			envoy := &fakeEnvoy{counters: counters{served: 1}, delay: delay}
+			envoy := &fakeEnvoy{counters: envoyCounters{served: 1}, delay: delay}
 			r := NewRecentCounter(envoy, "http://envoy")
-			for end := time.Now().Add(2 * window); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			for end := time.Now().Add(2 * maxAnswerPeriod); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 				began := time.Now()
 				r.Answer(Query{})
-				if time.Since(began) > readWait {
+				if time.Since(began) > maxWaitForReading {
 					t.Fatalf("an answer took %v", time.Since(began))
 				}
 			}
@@ -104,13 +104,13 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
 			random, faulty := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
-			envoy := &fakeEnvoy{counters: counters{served: 1 << 40, failed: 1 << 30}}
+			envoy := &fakeEnvoy{counters: envoyCounters{served: 1 << 40, failed: 1 << 30}}
 			r, known := NewRecentCounter(envoy, "http://envoy"), 0
 			for range 200 {
 				seconds := []uint64{2, 2, 2, 2, 2, 7, 31, 290, 400}[random.IntN(9)]
 				switch fault := random.IntN(15); {
 				case envoy.counters == nil || faulty && fault == 0:
-					envoy.counters = counters{}
+					envoy.counters = envoyCounters{}
 				case faulty && fault == 1:
 					delete(envoy.counters, failed)
 				}
@@ -126,7 +126,7 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 				r.mu.Unlock()
 				n, truth := got.Counts[web], Count{10 * uint64(got.Seconds), uint64(got.Seconds)}
 				if n.Requests > truth.Requests || n.Errors > truth.Errors || !faulty && n != truth ||
-					got.Seconds > window.Seconds() || spans > int(2*window/spanLength) {
+					got.Seconds > maxAnswerPeriod.Seconds() || spans > int(2*maxAnswerPeriod/spanLength) {
 					t.Fatalf("seed %d: %v in %d spans, want %v", seed, got, spans, truth)
 				}
 				if n.Requests > 0 {
@@ -143,7 +143,7 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 // BenchmarkRecent measures an agent whose tenants have all had requests since its last reading.
 func BenchmarkRecent(b *testing.B) {
 	for _, tenants := range []int{100, 10_000} {
-		envoy := &fakeEnvoy{counters: counters{}}
+		envoy := &fakeEnvoy{counters: envoyCounters{}}
 		for i := range tenants {
 			envoy.counters[fmt.Sprintf("cluster.eu/tenant-%d/web/80/auto.upstream_rq_2xx", i)] = 1
 		}
@@ -152,8 +152,8 @@ func BenchmarkRecent(b *testing.B) {
 		b.Run(fmt.Sprint("reading/", tenants), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				r.lastReading, r.readDone = counters{}, make(chan struct{})
-				r.read()
+				r.lastReading, r.readDone = envoyCounters{}, make(chan struct{})
+				r.takeReading()
 			}
 		})
 		r.nextReadAt = time.Now().Add(time.Hour)

@@ -14,11 +14,11 @@ import (
 
 // Totals holds the counters that show the progress of a member cluster's drain.
 type Totals struct {
-	// Sent is keyed by Envoy cluster. It covers the imported Services that have endpoints both in the drained member
-	// cluster and in another member cluster.
+	// Sent counts the requests to each imported Service, keyed by the name of its Envoy cluster. It covers only
+	// Services that have endpoints both in the drained member cluster and in another member cluster.
 	Sent map[string]SentCount `json:"sent,omitempty"`
-	// Served counts the responses to clients, and their TCP and UDP sessions. It excludes 4xx responses, which probes
-	// and scanners get when they request an IP address instead of a hostname.
+	// Served is the number of HTTP responses, TCP connections and UDP sessions that Envoy has served. It excludes 4xx
+	// responses, which probes and scanners get when they request an IP address instead of a hostname.
 	Served uint64 `json:"served,omitempty"`
 }
 
@@ -33,20 +33,20 @@ func (t *Totals) Add(other Totals) {
 	}
 }
 
-// SentCount counts the requests to an imported Service. Envoy counts requests per endpoint, and drops an endpoint's
-// count when the endpoint is removed.
+// SentCount counts the requests that an Envoy has sent to an imported Service. The numbers can decrease, because Envoy
+// counts requests per endpoint, and drops an endpoint's count when the endpoint is removed.
 type SentCount struct {
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"` // the requests that went to the drained cluster
 }
 
-// servedStats is the Envoy stats filter that selects the counters for Totals.Served.
-const servedStats = `^http\.HTTPS?_\d+\.downstream_rq_[1235]xx$|^tcp\.stream\.downstream_cx_total$|` +
+// servedStatsFilter is the Envoy stats filter that selects the counters for Totals.Served.
+const servedStatsFilter = `^http\.HTTPS?_\d+\.downstream_rq_[1235]xx$|^tcp\.stream\.downstream_cx_total$|` +
 	`^udp\.datagrams\.downstream_sess_total$`
 
-// readServed returns Totals.Served of an Envoy.
-func readServed(ctx context.Context, client *http.Client, admin string) (served uint64, err error) {
-	page := admin + "/stats?usedonly&type=Counters&filter=" + url.QueryEscape(servedStats)
+// readServedTotal returns Totals.Served of an Envoy.
+func readServedTotal(ctx context.Context, client *http.Client, admin string) (served uint64, err error) {
+	page := admin + "/stats?usedonly&type=Counters&filter=" + url.QueryEscape(servedStatsFilter)
 	err = readLines(ctx, client, page, func(line string) error {
 		_, text, _ := strings.Cut(line, ": ")
 		n, err := strconv.ParseUint(text, 10, 64)
@@ -58,13 +58,13 @@ func readServed(ctx context.Context, client *http.Client, admin string) (served 
 
 // importedEndpoint holds the data from Envoy's /clusters page about one endpoint of a ServiceImport.
 type importedEndpoint struct {
-	region   string // the endpoint's member cluster
-	requests uint64
+	memberCluster string // the endpoint's member cluster, which Envoy shows as its region
+	requests      uint64
 }
 
-// readSent returns the requests that an Envoy has sent to a member cluster. The lines of Envoy's /clusters page have
-// the form CLUSTER::ADDRESS::FIELD::VALUE, where the address may also contain "::".
-func readSent(ctx context.Context, client *http.Client, admin, member string) (map[string]SentCount, error) {
+// readSentCounts returns Totals.Sent of an Envoy, for the drain of the given member cluster. It parses Envoy's
+// /clusters page, whose lines have the form CLUSTER::ADDRESS::FIELD::VALUE. An IPv6 address may also contain "::".
+func readSentCounts(ctx context.Context, client *http.Client, admin, member string) (map[string]SentCount, error) {
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
 	page := admin + "/clusters?filter=" + url.QueryEscape(strings.Join(kinds.Names(kinds.Imported), "|"))
 	err := readLines(ctx, client, page, func(line string) (err error) {
@@ -93,13 +93,13 @@ func readSent(ctx context.Context, client *http.Client, admin, member string) (m
 	return out, err
 }
 
-// countSentTo counts the requests to one imported Service. It returns zero unless the Service has endpoints both in
-// member and in another member cluster.
+// countSentTo sums the requests to the endpoints of one imported Service, in total and in the given member cluster. It
+// returns zero unless the Service has endpoints both in that cluster and in another one.
 func countSentTo(member string, endpoints map[string]importedEndpoint) (out SentCount) {
 	there := 0
 	for _, e := range endpoints {
 		out.Requests += e.requests
-		if e.region == member {
+		if e.memberCluster == member {
 			out.Arrived += e.requests
 			there++
 		}

@@ -27,7 +27,7 @@ func TestOnlySharedServicesCountAsSent(t *testing.T) {
 	}))
 	r := NewRecentCounter(http.DefaultTransport, admin.URL)
 	want := map[string]SentCount{"c/shop/ServiceImport:cart/80/auto": {10, 3}}
-	if got, err := readSent(t.Context(), r.client, r.adminURL, "east"); err != nil || !maps.Equal(got, want) {
+	if got, err := readSentCounts(t.Context(), r.client, r.adminURL, "east"); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %+v, %v, want 3 of 10 requests", got, err)
 	}
 	admin.Close()

@@ -12,37 +12,38 @@ import (
 	"strings"
 )
 
-// These patterns match the names of Envoy's statistics for ports and clusters, and the names that envoy.RouteMetrics
-// defines.
+// These patterns match the names of Envoy's built-in statistics for ports and Envoy clusters, and the names of the
+// per-route statistics that envoy.RouteMetrics configures.
 var (
-	portStat = regexp.MustCompile(`^http\.(HTTPS?)_(\d+)\.downstream_(rq_[1-5]xx|rq_time|cx_active)$`)
-	// The last part of a cluster's name has no dot, which excludes statistics such as external.upstream_rq_time.
-	backendStat  = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(?:upstream_|membership_)(rq_[1-5]xx|rq_time|healthy)$`)
-	outcomeStat  = regexp.MustCompile(`^routes\.requests\.route\.(.*)\.to_backend\.(.*)\.code\.(\d*)\.grpc\.(\d*)$`)
-	limitStat    = regexp.MustCompile(`^cluster\..*/[^./]+\.ratelimit\.(ok|over_limit|error)$`)
-	durationStat = regexp.MustCompile(`^routes\.duration\.route\.(.*)$`)
+	portStatPattern = regexp.MustCompile(`^http\.(HTTPS?)_(\d+)\.downstream_(rq_[1-5]xx|rq_time|cx_active)$`)
+	// The pattern allows no dot after the last slash of an Envoy cluster's name. Otherwise it would also match
+	// cluster.NAME.external.upstream_rq_time, and take ".external" for a part of the name.
+	backendStatPattern   = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(?:upstream_|membership_)(rq_[1-5]xx|rq_time|healthy)$`)
+	outcomeStatPattern   = regexp.MustCompile(`^routes\.requests\.route\.(.*)\.to_backend\.(.*)\.code\.(\d*)\.grpc\.(\d*)$`)
+	rateLimitStatPattern = regexp.MustCompile(`^cluster\..*/[^./]+\.ratelimit\.(ok|over_limit|error)$`)
+	durationStatPattern  = regexp.MustCompile(`^routes\.duration\.route\.(.*)$`)
 )
 
 // statsFilter is the Envoy stats filter that selects all statistics of a snapshot.
-var statsFilter = portStat.String() + "|" + backendStat.String() + "|" + backendFailureStat.String() + "|" +
-	handshakeStat.String() + "|" + limitStat.String() + "|" + reportStat.String() +
+var statsFilter = portStatPattern.String() + "|" + backendStatPattern.String() + "|" + backendFailureStatPattern.String() + "|" +
+	handshakeStatPattern.String() + "|" + rateLimitStatPattern.String() + "|" + reportModeStatPattern.String() +
 	`|^routes\.|^server\.memory_allocated$|^control_plane\.connected_state$`
 
 // snapshot holds the statistics of an Envoy at one time.
 type snapshot struct {
 	ports           map[port]*requestStats
 	backends        map[backend]*requestStats
-	outcomes        map[outcome]uint64
-	verdicts        map[verdict]uint64
-	durations       map[match]*histogram
+	outcomes        map[requestOutcome]uint64
+	verdicts        map[reportModeVerdict]uint64
+	durations       map[routeMatch]*histogram
 	tlsFailures     map[string]*failureCounts // by port
 	rateLimitChecks map[string]uint64         // calls to the rate limit service, by result
 	otherStats      map[string]uint64         // by Envoy's name for the statistic
-	// overflows counts how often routeMetrics.limit kept Envoy from creating a route's "counter" or "histogram". It is
-	// nil if routes have no statistics.
+	// overflows counts how often Envoy did not create a per-route statistic because routeMetrics.limit was reached. Its
+	// keys are "counter" and "histogram". It is nil if routes have no statistics.
 	overflows       map[string]uint64
 	lastLine        string // the last line passed to addLine
-	omittedBackends int    // the number of backends that keepBusiest removed
+	omittedBackends int    // the number of backends that keepBusiestBackends removed
 }
 
 // requestStats holds the statistics of a port or a backend.
@@ -61,12 +62,13 @@ type statValue struct {
 
 func newSnapshot() *snapshot {
 	return &snapshot{ports: map[port]*requestStats{}, backends: map[backend]*requestStats{},
-		outcomes: map[outcome]uint64{}, durations: map[match]*histogram{},
+		outcomes: map[requestOutcome]uint64{}, durations: map[routeMatch]*histogram{},
 		tlsFailures: map[string]*failureCounts{}, otherStats: map[string]uint64{},
-		verdicts: map[verdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
+		verdicts: map[reportModeVerdict]uint64{}, rateLimitChecks: map[string]uint64{"ok": 0, "over_limit": 0, "error": 0}}
 }
 
-// addOverflow parses a line in Prometheus format, and stores its value if it is an overflow counter.
+// addOverflow parses a line in Prometheus format. If the line counts the statistics that Envoy did not create because
+// of a limit, it stores the value in s.overflows.
 func (s *snapshot) addOverflow(line string) (err error) {
 	if rest, ok := strings.CutPrefix(line, "envoy_server_stats_overflow_"); ok {
 		kind, number, _ := strings.Cut(rest, "{} ")
@@ -95,19 +97,19 @@ func (s *snapshot) addLine(line string) error {
 }
 
 func (s *snapshot) add(name string, v statValue) {
-	if m := backendStat.FindStringSubmatch(name); m != nil {
+	if m := backendStatPattern.FindStringSubmatch(name); m != nil {
 		if b := parseBackend(m[1]); b.kind != "" {
 			getOrCreate(s.backends, b).add(m[2], v)
 		}
-	} else if m := outcomeStat.FindStringSubmatch(name); m != nil {
-		s.outcomes[outcome{parseMatch(m[1]), parseBackend(m[2]), m[3], m[4]}] += v.number
-	} else if m := durationStat.FindStringSubmatch(name); m != nil {
+	} else if m := outcomeStatPattern.FindStringSubmatch(name); m != nil {
+		s.outcomes[requestOutcome{parseMatch(m[1]), parseBackend(m[2]), m[3], m[4]}] += v.number
+	} else if m := durationStatPattern.FindStringSubmatch(name); m != nil {
 		getOrCreate(s.durations, parseMatch(m[1])).add(v.bins)
-	} else if m := portStat.FindStringSubmatch(name); m != nil {
+	} else if m := portStatPattern.FindStringSubmatch(name); m != nil {
 		getOrCreate(s.ports, port{m[1], m[2]}).add(m[3], v)
-	} else if m := reportStat.FindStringSubmatch(name); m != nil {
-		s.verdicts[verdict{m[1], m[2], m[3]}] += v.number
-	} else if m := limitStat.FindStringSubmatch(name); m != nil {
+	} else if m := reportModeStatPattern.FindStringSubmatch(name); m != nil {
+		s.verdicts[reportModeVerdict{m[1], m[2], m[3]}] += v.number
+	} else if m := rateLimitStatPattern.FindStringSubmatch(name); m != nil {
 		s.rateLimitChecks[m[1]] += v.number
 	} else if !s.addFailure(name, v.number) {
 		s.otherStats[name] = v.number
@@ -133,22 +135,22 @@ func (r *requestStats) add(stat string, v statValue) {
 	}
 }
 
-func (r *requestStats) total() (n uint64) {
+func (r *requestStats) totalResponses() (n uint64) {
 	for _, count := range r.byStatusClass {
 		n += count
 	}
 	return n
 }
 
-// keepBusiest removes the backends without requests. Of the remaining backends, it keeps at most limit, choosing those
+// keepBusiestBackends removes the backends without requests. Of the remaining backends, it keeps at most limit, choosing those
 // with the most requests.
-func (s *snapshot) keepBusiest(limit int) {
-	maps.DeleteFunc(s.backends, func(_ backend, r *requestStats) bool { return r.total() == 0 })
+func (s *snapshot) keepBusiestBackends(limit int) {
+	maps.DeleteFunc(s.backends, func(_ backend, r *requestStats) bool { return r.totalResponses() == 0 })
 	if len(s.backends) <= limit {
 		return
 	}
 	busiest := slices.SortedFunc(maps.Keys(s.backends), func(a, b backend) int {
-		if order := cmp.Compare(s.backends[b].total(), s.backends[a].total()); order != 0 {
+		if order := cmp.Compare(s.backends[b].totalResponses(), s.backends[a].totalResponses()); order != 0 {
 			return order
 		}
 		return slices.Compare(a.labels(), b.labels())
@@ -184,13 +186,13 @@ func parseBins(list string) (bins []bin, err error) {
 	return bins, nil
 }
 
-// bucketBounds are Prometheus' default buckets, in milliseconds. Each bound is the lower end of one of Envoy's bins, so
+// bucketBoundsMillis are Prometheus' default buckets, in milliseconds. Each bound is the lower end of one of Envoy's bins, so
 // no bin spans two buckets.
-var bucketBounds = [...]float64{5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000}
+var bucketBoundsMillis = [...]float64{5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000}
 
-// histogram counts durations in the buckets of bounds.
+// histogram counts durations in the buckets that bucketBoundsMillis defines.
 type histogram struct {
-	bucketCounts [len(bucketBounds)]uint64 // cumulative
+	bucketCounts [len(bucketBoundsMillis)]uint64 // cumulative
 	count        uint64
 	sumMillis    float64 // an estimate of the sum, from the middle of each bin
 }
@@ -199,7 +201,7 @@ func (h *histogram) add(bins []bin) {
 	for _, b := range bins {
 		h.count += b.count
 		h.sumMillis += float64(b.count) * (b.lower + max(b.width, 1)/2)
-		for i, bound := range bucketBounds {
+		for i, bound := range bucketBoundsMillis {
 			if b.lower < bound {
 				h.bucketCounts[i] += b.count
 			}

@@ -3,9 +3,9 @@
 // Package traffic converts Envoy's statistics into a bounded set of Prometheus metrics, and into the request rates that
 // the console shows. The labels of the metrics are names of Kubernetes objects.
 //
-// Handler keeps no state between scrapes, and each series covers only statistics that Envoy creates and removes
-// together. For example, Handler does not sum the matches of a route. The sum would decrease when Envoy removes a
-// match, and Prometheus would treat that as a reset of the whole counter.
+// Handler keeps no state between scrapes, so it adds up only statistics that Envoy creates and removes together. For
+// example, it exports each match of a route separately. A sum over the matches would decrease when Envoy removes one of
+// them, and Prometheus would treat that as a reset of the whole counter.
 package traffic
 
 import (
@@ -22,18 +22,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// defaultBackends limits the backends in a scrape. The query parameter "backends" can raise the limit to maxBackends.
-const defaultBackends, maxBackends = 1000, 100_000
+// defaultBackendLimit limits the backends in a scrape. The query parameter "backends" can raise the limit to maxBackendLimit.
+const defaultBackendLimit, maxBackendLimit = 1000, 100_000
 
 // statsTimeout bounds how long Envoy may take to list its statistics.
 const statsTimeout = time.Minute
 
-// Handler serves the metrics of the Envoy whose admin interface is at the URL admin, such as "http://127.0.0.1:19000".
-// The collectors in more add the agent's own metrics.
+// Handler serves the metrics of the Envoy whose admin interface is at the given URL, such as "http://127.0.0.1:19000",
+// together with the metrics of agentCollectors.
 //
 // Each series has the name of the Envoy's member cluster in the label "member". The label is not called "cluster",
-// because Thanos would overwrite it with the external label of that name that most Prometheus servers have.
-func Handler(transport http.RoundTripper, admin, member string, more ...prometheus.Collector) http.Handler {
+// because most Prometheus servers have an external label "cluster", and Thanos would overwrite this label with that
+// one.
+func Handler(transport http.RoundTripper, admin, member string, agentCollectors ...prometheus.Collector) http.Handler {
 	client := &http.Client{Transport: transport, Timeout: statsTimeout}
 	// Allow one scrape at a time, because Envoy lists statistics on the thread that applies its configuration.
 	var reading sync.Mutex
@@ -50,29 +51,29 @@ func Handler(transport http.RoundTripper, admin, member string, more ...promethe
 			http.Error(w, "cannot read Envoy's statistics: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
-		s.keepBusiest(limit)
+		s.keepBusiestBackends(limit)
 		registry := prometheus.NewRegistry()
 		labelled := prometheus.WrapRegistererWith(prometheus.Labels{"member": member}, registry)
 		labelled.MustRegister(s)
-		labelled.MustRegister(more...)
+		labelled.MustRegister(agentCollectors...)
 		promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }
 
 func backendLimit(query url.Values) (int, error) {
 	if !query.Has("backends") {
-		return defaultBackends, nil
+		return defaultBackendLimit, nil
 	}
 	n, err := strconv.Atoi(query.Get("backends"))
-	if err != nil || n < 0 || n > maxBackends {
-		return 0, fmt.Errorf("the parameter backends must be a number from 0 to %d", maxBackends)
+	if err != nil || n < 0 || n > maxBackendLimit {
+		return 0, fmt.Errorf("the parameter backends must be a number from 0 to %d", maxBackendLimit)
 	}
 	return n, nil
 }
 
-// fetchSnapshot reads Envoy's statistics in text format. Envoy's Prometheus format cuts a cluster's name at the first
-// dot, and the names of XBackends and policies may contain dots. The overflow counters exist only in the Prometheus
-// format, so they are read separately.
+// fetchSnapshot reads Envoy's statistics in text format. Envoy's Prometheus format is unsuitable, because it cuts an
+// Envoy cluster's name at the first dot, and the names of XBackends and policies may contain dots. Only the counters
+// for snapshot.overflows are read in Prometheus format, because they exist in no other.
 func fetchSnapshot(ctx context.Context, client *http.Client, admin string) (*snapshot, error) {
 	s := newSnapshot()
 	err := readLines(ctx, client, admin+"/stats?histogram_buckets=detailed&filter="+url.QueryEscape(statsFilter),
@@ -85,8 +86,9 @@ func fetchSnapshot(ctx context.Context, client *http.Client, admin string) (*sna
 	return s, readLines(ctx, client, page, s.addOverflow)
 }
 
-// maxLine limits the length of a line. It is far longer than a histogram's line with all its bins.
-const maxLine = 1 << 20
+// maxStatsLineBytes limits the length of a line from Envoy's admin interface. It is far above the length of a line that
+// lists all bins of a histogram.
+const maxStatsLineBytes = 1 << 20
 
 func readLines(ctx context.Context, client *http.Client, page string, add func(line string) error) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
@@ -102,7 +104,7 @@ func readLines(ctx context.Context, client *http.Client, page string, add func(l
 		return fmt.Errorf("status %s", resp.Status)
 	}
 	lines := bufio.NewScanner(resp.Body)
-	lines.Buffer(nil, maxLine)
+	lines.Buffer(nil, maxStatsLineBytes)
 	for lines.Scan() {
 		if err := add(lines.Text()); err != nil {
 			return fmt.Errorf("line %.200q: %w", lines.Text(), err)

@@ -18,17 +18,17 @@ import (
 type Stamp struct {
 	Release string    // such as v1.2.3; "" if this is not a release
 	Commit  string    // the full hash, followed by "-dirty" if files were changed; "" outside a git checkout
-	Time    time.Time // the commit time, or else the Unix epoch; the build time would make builds irreproducible
+	Time    time.Time // the commit time, or else the Unix epoch; never the build time, so that builds are reproducible
 }
 
-// releaseName matches the versions that are valid both as a Helm chart version and as an image tag.
-var releaseName = regexp.MustCompile(`^v(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
+// releaseVersionPattern matches the versions that are valid both as a Helm chart version and as an image tag.
+var releaseVersionPattern = regexp.MustCompile(`^v(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}(-[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*)?$`)
 
 // StampOf returns the stamp of a source directory. If release is "", StampOf uses the tag of the commit, if there is
 // one.
 func StampOf(ctx context.Context, source, release string) (Stamp, error) {
 	s := Stamp{Release: release, Time: time.Unix(0, 0).UTC()}
-	if release != "" && !releaseName.MatchString(release) {
+	if release != "" && !releaseVersionPattern.MatchString(release) {
 		return s, fmt.Errorf("version %q: want one like v1.2.3 or v1.2.3-rc.1", release)
 	}
 	if _, err := os.Stat(filepath.Join(source, ".git")); err != nil {
@@ -39,7 +39,7 @@ func StampOf(ctx context.Context, source, release string) (Stamp, error) {
 		return s, err
 	}
 	if tag, _ := runGit(ctx, source, "describe", "--tags", "--exact-match", "--match=v[0-9]*"); release == "" &&
-		releaseName.MatchString(tag) {
+		releaseVersionPattern.MatchString(tag) {
 		s.Release = tag
 	}
 	when, err := runGit(ctx, source, "log", "-1", "--no-show-signature", "--format=%ct")

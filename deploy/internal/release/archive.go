@@ -36,7 +36,7 @@ func (r *release) buildArchive(ctx context.Context, system, architecture string)
 	platform := system + "_" + architecture
 	fmt.Fprintf(os.Stderr, "build: the archive for %s (the first time takes some minutes)\n", platform)
 	dir := filepath.Join(r.workDir, platform)
-	if err := execute(r.Command(ctx, system, architecture, filepath.Join(dir, "fleetgate"))); err != nil {
+	if err := runQuietly(r.Command(ctx, system, architecture, filepath.Join(dir, "fleetgate"))); err != nil {
 		return err
 	}
 	if err := errors.Join(os.Symlink("fleetgate", filepath.Join(dir, "kubectl-fleetgate")),

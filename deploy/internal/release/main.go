@@ -20,11 +20,11 @@ import (
 // release is a release that is being built.
 type release struct {
 	program.Stamp
-	repository string // the image repository, such as registry.example/fleetgate
-	push       bool
-	helm, syft string // paths of these programs
-	workDir    string // directory for intermediate files
-	outDir     string // directory for the files of the release, inside workDir
+	repository         string // the image repository, such as registry.example/fleetgate
+	push               bool
+	helmPath, syftPath string // paths of these programs
+	workDir            string // directory for intermediate files
+	outDir             string // directory for the files of the release, inside workDir
 }
 
 var architectures = []string{"amd64", "arm64"}
@@ -45,8 +45,8 @@ func run(ctx context.Context) (err error) {
 	archiveOnly := flag.Bool("archive-only", false, "build only the archive for this machine")
 	flag.StringVar(&r.repository, "image", "fleetgate", "name of the image in the manifests, without a tag")
 	flag.BoolVar(&r.push, "push", false, "push the image, with the credentials of docker login")
-	flag.StringVar(&r.helm, "helm", "helm", "path of helm")
-	flag.StringVar(&r.syft, "syft", "syft", "path of syft")
+	flag.StringVar(&r.helmPath, "helm", "helm", "path of helm")
+	flag.StringVar(&r.syftPath, "syft", "syft", "path of syft")
 	flag.Parse()
 	if r.Stamp, err = program.StampOf(ctx, ".", *version); err != nil {
 		return err
@@ -96,8 +96,8 @@ func (r *release) outputPath(suffix string) string {
 	return filepath.Join(r.outDir, "fleetgate_"+r.Version()+"_"+suffix)
 }
 
-// execute runs a command, and shows its output only if it fails.
-func execute(cmd *exec.Cmd) error {
+// runQuietly runs a command, and shows its output only if it fails.
+func runQuietly(cmd *exec.Cmd) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s: %w\n%s", cmd, err, strings.TrimSpace(string(out)))
 	}

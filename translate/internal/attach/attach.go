@@ -43,8 +43,8 @@ type Policy struct {
 	Created time.Time
 	Targets []Target
 	Spec    any
-	// Unreadable says why the newest version cannot be decoded, and is empty if it can. For an unreadable policy, Spec
-	// is an earlier version. Spec is empty instead if SpecUnknown is set or the policy restricts access.
+	// Unreadable says why the policy's newest version cannot be decoded, and is empty if it can. Spec then holds an
+	// earlier version, unless SpecUnknown is set or the policy restricts access: in these cases Spec is empty.
 	Unreadable  string
 	SpecUnknown bool
 }
@@ -107,8 +107,8 @@ func Judge(p *Policy, refuse func(Target) *record.Problem, rivals func(Target) C
 	return out
 }
 
-// Problems returns the problems of the outcomes. If the policy still applies to at least one target, the problems have
-// the condition PartiallyInvalid.
+// Problems returns the problems of a policy's outcomes. If the policy still applies to at least one target, the
+// problems are reported under the condition type PartiallyInvalid.
 func Problems(outcomes []Outcome) (out []record.Problem) {
 	partly := slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Problem == nil })
 	for _, o := range outcomes {

@@ -12,23 +12,25 @@ type Kind struct {
 	Group string // "" is the core group
 
 	Endpoints EndpointSource
-	// NeedsPort says whether the name of a backend includes the port of its reference. Otherwise the object has only
-	// one port, and names have port 0. The kind's own validation decides whether a reference without a port is
-	// rejected.
+	// NeedsPort says whether a backend's Name includes the port of the backendRef. If not, the object has only one
+	// port, and the Name has port 0. Whether a backendRef without a port is rejected is decided separately, by the
+	// kind's own validation.
 	NeedsPort YesNo
 	// NeedsObject says whether a reference is valid only while the object exists in the same cluster.
 	NeedsObject YesNo
 	// CrossNamespace says whether a ReferenceGrant lets objects of other namespaces use the backend.
 	CrossNamespace YesNo
-	// HasStatus says whether Fleetgate writes a policy-style status to the object, from a policy record.
+	// HasStatus says whether Fleetgate writes a status to the object. That status has the form of a policy's status,
+	// and is computed from a policy record.
 	HasStatus YesNo
-	// VirtualHost says whether the backend may be one of many sites at its address, so that auth checks need its
-	// hostname.
+	// VirtualHost says whether the backend may share its address with other sites. If so, auth checks that are sent to
+	// it must have its hostname in the Host header.
 	VirtualHost YesNo
 	// StandIn says whether `fleetgate translate` may assume that an object exists although the manifests lack it.
 	StandIn YesNo
 
-	// WhyUnusable says for each use why the kind cannot serve it, and what to do. An empty string means that it can.
+	// WhyUnusable maps each Use to a message that says why this kind cannot be used that way, and what to do. The
+	// message is empty if the use is supported.
 	WhyUnusable map[Use]string
 	// Policies says for each kind of policy whether it may target an object of this kind.
 	Policies map[string]YesNo

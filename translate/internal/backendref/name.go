@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// A consumer says how the referring object uses a backend: which protocol it requires, and whether it has its own
-// retry policy.
+// These are the values of Name.Consumer. A consumer says how the referring object uses a backend: which protocol it
+// requires, and whether it has its own retry policy.
 const (
 	ConsumerAuto = "auto" // the appProtocol of the Service port decides
-	// ConsumerOwnRetry is like ConsumerAuto, but without the default retry policy. The requests have their own retry
-	// policy, or must not be retried. Envoy would prefer the cluster's policy to the route's.
+	// ConsumerOwnRetry is like ConsumerAuto, but its Envoy cluster has no default retry policy. It is for requests that
+	// have their own retry policy or must not be retried, because Envoy would prefer the cluster's policy to the
+	// route's.
 	ConsumerOwnRetry = "own-retry"
 	ConsumerH2       = "h2"  // HTTP/2 with prior knowledge: gRPC
 	ConsumerTCP      = "tcp" // a stream of bytes: assembly creates a cluster for each listener
@@ -22,7 +23,8 @@ const (
 // Consumers lists all consumers, in the order in which records list them. It is read-only.
 var Consumers = []string{ConsumerAuto, ConsumerOwnRetry, ConsumerH2, ConsumerTCP, ConsumerUDP}
 
-// A role marks a backend as a server that Envoy calls by itself, such as an authorization server.
+// These are the values of Name.Role. A role marks a backend to which Envoy sends requests of its own, such as an
+// authorization server.
 const (
 	RoleServer  = "server"  // Envoy calls the backend directly, as for ExternalAuth
 	RoleForward = "forward" // Envoy calls the backend through the forward-auth listener
@@ -30,25 +32,26 @@ const (
 
 const mirrorSuffix = "-mirror"
 
-// Name is the name of the records of a backend and its endpoints. It is also the last part of the name of the backend's
-// Envoy cluster. Its form is:
+// Name is the parsed name that a backend's record and its endpoints record share. It is also the last part of the name
+// of the backend's Envoy cluster. Its text form is:
 //
 //	[Kind:]object/port[/policy...|/role]/consumer[-mirror]
 //
-// The name is plain text and not a hash, because the shard that compiles a backend knows only the name. Names are
-// stored, and replicas of other releases read them, so their form never changes.
+// The name is plain text and not a hash, because the shard that compiles a backend learns all these fields only from
+// the name. Names are stored, and replicas of other releases read them, so their form never changes.
 type Name struct {
 	Kind     string // the name of a Kind; the text form omits "Service"
 	Object   string // contains no slash
 	Port     int32  // 0 if the object specifies the port
-	Role     string // empty unless the backend is a server; a name with a role has no policies
+	Role     string // RoleServer, RoleForward or empty; a name with a role has no policies
 	Consumer string // if empty, the name stands for all backends of the object, and has no further fields
 	Mirror   bool   // the backend receives only copies of requests
 
 	policies string // each is "namespace:name" or "namespace:name:rule"; slashes separate them
 }
 
-// Policy is a TrafficPolicy of a route or a rule whose settings need a variant of the backend.
+// Policy identifies a TrafficPolicy of a route or a rule that has backend settings. The route then needs its own
+// variant of the backend, whose Name includes the policy.
 type Policy struct {
 	Namespace, Name string
 	Rule            string // empty if the policy targets the whole route
@@ -74,7 +77,8 @@ func Parse(text string) (n Name, ok bool) {
 }
 
 func parsePort(text string) (port int32, valid bool) {
-	// The text belongs to another kind of record. Return early, because strconv would allocate an error.
+	// Text that does not start with a digit comes from the name of another kind of record. Return early, because
+	// strconv would allocate an error.
 	if text == "" || text[0] > '9' {
 		return 0, false
 	}
@@ -159,7 +163,8 @@ func Target(kind, object string) string {
 	return kind + ":" + object
 }
 
-// TargetOf returns the Target at the start of a name's text form. It does not allocate.
+// TargetOf takes the text form of a Name, and returns the part that identifies the object, which equals the result of
+// Target. It does not allocate.
 func TargetOf(text string) string {
 	target, _, _ := strings.Cut(text, "/")
 	return target

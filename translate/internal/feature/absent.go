@@ -22,11 +22,11 @@ func checkAbsentClaims(g *Guard) error {
 	case choice == v1alpha1.AbsentMatch && !g.Allows(format.RequiredClaims):
 		return fmt.Errorf("it needs format level %d: run `fleetgate upgrade finish`", format.RequiredClaims)
 	case choice == v1alpha1.AbsentMatch || choice == v1alpha1.AbsentIgnore:
-		g.describe("absentClaims", string(choice))
+		g.describeSetting("absentClaims", string(choice))
 	case choice != "":
 		return fmt.Errorf("%q is unknown: write Match or Ignore", choice)
 	case g.Allows(format.RequiredClaims):
-		names := comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denyingRules(g.Spec)})
+		names := matchedClaimNames(&v1alpha1.AccessPolicySpec{Rules: denyingRules(g.Spec)})
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		if len(names) > 0 {
 			g.addNotice("rules", fmt.Sprintf("a token or session without the claim %.200s is not denied, so the rule "+
@@ -43,8 +43,9 @@ func denyingRules(spec *v1alpha1.AccessPolicySpec) []v1alpha1.AccessRule {
 	})
 }
 
-// lacksClaim returns the condition that a request has a token or session without a value at path. It detects a token by
-// the iss claim and a session by the sub claim, which are always present.
+// lacksClaim returns the condition that a request has a token or an OIDC session in which the claim at path is missing
+// or null. Every token has the iss claim and every session has the sub claim, so those claims show that the request has
+// one.
 func (g *Guard) lacksClaim(path []string) condition {
 	null := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_NullMatch_{
 		NullMatch: &matcherv3.ValueMatcher_NullMatch{}}}

@@ -16,38 +16,39 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addAddresses answers 403 to clients whose address the policy does not allow. It uses the client address that the
+// addAddressRules answers 403 to clients whose address the policy does not allow. It uses the client address that the
 // connection manager has determined from the trusted proxies.
-func addAddresses(g *Guard) (err error) {
+func addAddressRules(g *Guard) (err error) {
 	in := g.Spec.Addresses
 	if in == nil {
 		return nil
 	}
 	g.Addresses = &record.Addresses{}
-	if g.Addresses.Allow, err = parseRanges("allow", in.Allow); err != nil {
+	if g.Addresses.Allow, err = parseAddressRanges("allow", in.Allow); err != nil {
 		return err
 	}
-	if g.Addresses.Deny, err = parseRanges("deny", in.Deny); err != nil {
+	if g.Addresses.Deny, err = parseAddressRanges("deny", in.Deny); err != nil {
 		return err
 	}
-	// The allow list is then an alternative to authentication: see anonymousConditions.
+	// With satisfy: Any, an allowed address lets a client skip authentication (see skipAuthConditions). Clients at
+	// other addresses may still authenticate, so the allow list must not deny them here.
 	if g.Spec.Satisfy == v1alpha1.SatisfyAny {
 		g.Addresses.Allow = nil
 	}
 	all := []*rbacv3.Principal{{Identifier: &rbacv3.Principal_Any{Any: true}}}
 	if len(g.Addresses.Allow) > 0 {
 		all = append(all, clientInRanges(g.Addresses.Allow))
-		g.describe("addresses.allow", strings.Join(in.Allow, ", "))
+		g.describeSetting("addresses.allow", strings.Join(in.Allow, ", "))
 	}
 	if len(in.Deny) > 0 {
 		all = append(all, not(broadMatch.addressCondition(g.Addresses.Deny)))
-		g.describe("addresses.deny", strings.Join(in.Deny, ", "))
+		g.describeSetting("addresses.deny", strings.Join(in.Deny, ", "))
 	}
 	g.requireAll("addresses", all...)
 	return nil
 }
 
-func parseRanges(field string, in []string) (out []netip.Prefix, _ error) {
+func parseAddressRanges(field string, in []string) (out []netip.Prefix, _ error) {
 	for i, text := range in {
 		p, err := netip.ParsePrefix(text)
 		if a, notAddress := netip.ParseAddr(text); notAddress == nil && a.Zone() == "" {

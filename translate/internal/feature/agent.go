@@ -11,8 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// addAgentCheck adds a stage in which the agent's checker named check allows or denies each request. credentials is a
-// secret name returned by Seal. The checker receives the listed request headers.
+// addAgentCheck adds a stage in which Envoy asks the agent, the process next to it, to allow or deny each request.
+// check names the agent's checker. credentials is the SDS secret name that Seal returned for the valid passwords or
+// keys. The checker receives the listed request headers.
 func (g *Guard) addAgentCheck(check, credentials string, settings credential.Settings, headers ...string) error {
 	text, err := json.Marshal(settings)
 	if err != nil {
@@ -20,7 +21,7 @@ func (g *Guard) addAgentCheck(check, credentials string, settings credential.Set
 	}
 	q := envoy.Question{Check: check, Credentials: credentials, Settings: text}
 	var s fastPath
-	if g.canCacheResult(settings, headers) {
+	if g.canCacheCredentials(settings, headers) {
 		s = g.authFastPath(q, settings, headers)
 		q.Shortcut = s.id
 	}
@@ -30,18 +31,19 @@ func (g *Guard) addAgentCheck(check, credentials string, settings credential.Set
 	}
 	if s.filter != nil {
 		ask.MetadataContextNamespaces = []string{resource.ShortcutNamespace}
-		g.addFastPath(s, ask, g.auth.usesCurrent())
+		g.addFastPath(s, ask, g.auth.usesCurrentMethod())
 	}
 	g.addPausingFilters(ask)
 	return nil
 }
 
-// canCacheResult reports whether Envoy may cache the credentials that the agent has accepted. Credentials in a query or
-// a cookie are not cached, because the other parts of those values change between requests. A policy with several
-// authentication methods is not cached either, because the filters of later methods rely on being skipped after an auth
-// check.
-func (g *Guard) canCacheResult(s credential.Settings, headers []string) bool {
-	// Only the CRD schema keeps whitespace, which separates the fast path's settings, out of these names.
+// canCacheCredentials reports whether Envoy may cache the credentials that the agent has accepted. Credentials in a
+// query or a cookie are not cached, because the rest of the query or Cookie header changes between requests. Nor does a
+// policy with several authentication methods use the cache: a cache hit avoids the call to the agent, but the filters
+// of later methods rely on that call to make Envoy skip them.
+func (g *Guard) canCacheCredentials(s credential.Settings, headers []string) bool {
+	// Whitespace separates the fast path's settings, so these names must not contain any. Nothing but the CRD schema
+	// has checked that so far.
 	names := s.Policy + s.Header + strings.Join(headers, "")
 	return g.allowsFastPath() && len(authMethodsOf(g.Spec)) == 1 && !strings.ContainsFunc(names, unicode.IsSpace) &&
 		!slices.ContainsFunc(s.From, func(from credential.Source) bool { return from.Header == "" })
@@ -54,7 +56,7 @@ func (g *Guard) authFastPath(q envoy.Question, s credential.Settings, headers []
 		kind += " header=" + s.Header
 	}
 	if w := &g.auth; w.choices != nil {
-		kind += " flag=" + w.flag.key() + " way=" + w.flagValues(w.current)[0]
+		kind += " flag=" + w.flag.metadataKey() + " way=" + w.flagValues(w.currentMethod)[0]
 	}
 	var from []string
 	for _, name := range headers {

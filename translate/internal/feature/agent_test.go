@@ -14,8 +14,8 @@ func TestNamesCannotAddSettingsToAShortcut(t *testing.T) {
 	g := &Guard{Allows: func(int) bool { return true }, Spec: &v1alpha1.AccessPolicySpec{
 		Authentication: &v1alpha1.Authentication{APIKey: &v1alpha1.APIKey{}}}}
 	for name, want := range map[string]bool{"x-user": true, "x id=1": false, "x\nfrom=y": false, "x\ty": false} {
-		if g.canCacheResult(credential.Settings{Header: name}, nil) != want ||
-			g.canCacheResult(credential.Settings{}, []string{"authorization", name}) != want {
+		if g.canCacheCredentials(credential.Settings{Header: name}, nil) != want ||
+			g.canCacheCredentials(credential.Settings{}, []string{"authorization", name}) != want {
 			t.Errorf("with the header %q, a shortcut is %t", name, !want)
 		}
 	}

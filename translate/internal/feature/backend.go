@@ -24,14 +24,14 @@ var backendFields = []struct {
 	name    string
 	compile func(*v1alpha1.BackendSettings, *fieldParser) *clusterv3.Cluster
 }{
-	{record.FieldConnectTimeout, connectTimeout},
-	{record.FieldIdleTimeout, connectionIdleTimeout},
-	{record.FieldKeepalive, tcpKeepalive},
-	{record.FieldHealthCheck, healthCheck},
-	{record.FieldOutliers, outlierDetection},
-	{record.FieldCircuitBreaker, circuitBreaker},
-	{record.FieldLoadBalancing, loadBalancing},
-	{record.FieldProxyProtocol, proxyProtocol},
+	{record.FieldConnectTimeout, compileConnectTimeout},
+	{record.FieldIdleTimeout, compileConnectionIdleTimeout},
+	{record.FieldKeepalive, compileTCPKeepalive},
+	{record.FieldHealthCheck, compileHealthCheck},
+	{record.FieldOutliers, compileOutlierDetection},
+	{record.FieldCircuitBreaker, compileCircuitBreaker},
+	{record.FieldLoadBalancing, compileLoadBalancing},
+	{record.FieldProxyProtocol, compileProxyProtocol},
 }
 
 // valueNone is the field value that cancels the setting of a less specific policy.
@@ -56,14 +56,15 @@ func CompileBackend(spec *v1alpha1.BackendSettings) (out []record.Setting, probl
 	return out, problems
 }
 
-// fieldParser collects the description and the first error of one field. It checks the schema's bounds again, because
-// the bounds protect proxies and Services of other owners, and a cluster may have another version of the CRD.
+// fieldParser collects the description and the first error of one TrafficPolicy field. It repeats the range checks of
+// the CRD schema, because a member cluster may have another version of the CRD, and the ranges protect other tenants'
+// proxies and Services.
 type fieldParser struct {
 	description []string
 	err         error
 }
 
-func (f *fieldParser) describe(name string, value any) {
+func (f *fieldParser) addDescription(name string, value any) {
 	f.description = append(f.description, strings.TrimSpace(fmt.Sprint(name, " ", value)))
 }
 
@@ -73,28 +74,30 @@ func (f *fieldParser) fail(format string, args ...any) {
 
 func (f *fieldParser) recordError(err error) { f.err = cmp.Or(f.err, err) }
 
-// duration parses a duration and checks its bounds. It returns usual if in is empty.
+// duration parses a duration, and records an error unless it is between least and most. An empty input stands for the
+// default, usual.
 func (f *fieldParser) duration(name string, in v1alpha1.BackendDuration,
 	usual, least, most time.Duration) time.Duration {
 	d, err := time.ParseDuration(cmp.Or(string(in), usual.String()))
 	if err != nil || d < least || d > most {
 		f.fail("%s %q is not valid: write a duration between %v and %v", cmp.Or(name, "the value"), in, least, most)
 	}
-	f.describe(name, d)
+	f.addDescription(name, d)
 	return d
 }
 
-// number checks the bounds of a number and returns it. It returns usual if in is nil.
+// number returns the input number, and records an error unless it is between least and most. A nil input stands for the
+// default, usual.
 func (f *fieldParser) number(name string, in *int32, usual, least, most int32) *wrapperspb.UInt32Value {
 	n := *cmp.Or(in, &usual)
 	if n < least || n > most {
 		f.fail("%s %d is not valid: write a number between %d and %d", name, n, least, most)
 	}
-	f.describe(name, n)
+	f.addDescription(name, n)
 	return wrapperspb.UInt32(uint32(n))
 }
 
-func connectTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileConnectTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	if spec.ConnectTimeout == "" {
 		return nil
 	}
@@ -102,7 +105,7 @@ func connectTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.C
 	return &clusterv3.Cluster{ConnectTimeout: durationpb.New(limit)}
 }
 
-func connectionIdleTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileConnectionIdleTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	if spec.ConnectionIdleTimeout == "" {
 		return nil
 	}
@@ -113,7 +116,7 @@ func connectionIdleTimeout(spec *v1alpha1.BackendSettings, f *fieldParser) *clus
 	return out
 }
 
-func tcpKeepalive(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileTCPKeepalive(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.TCPKeepalive
 	if in == nil {
 		return nil
@@ -129,7 +132,7 @@ func tcpKeepalive(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Clu
 		}}}
 }
 
-func circuitBreaker(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileCircuitBreaker(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.CircuitBreaker
 	if in == nil {
 		return nil
@@ -149,11 +152,11 @@ func circuitBreaker(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.C
 		}}}}
 }
 
-func proxyProtocol(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileProxyProtocol(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	if spec.ProxyProtocol == "" {
 		return nil
 	}
-	f.describe("", spec.ProxyProtocol)
+	f.addDescription("", spec.ProxyProtocol)
 	out := &clusterv3.Cluster{}
 	switch spec.ProxyProtocol {
 	case "V1":

@@ -17,12 +17,12 @@ import (
 // differ by at most 1%. Envoy rebuilds the table whenever the endpoints change, so users cannot choose a larger size.
 const maglevTableSize = 16381
 
-func loadBalancing(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileLoadBalancing(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.LoadBalancing
 	if in == nil {
 		return nil
 	}
-	f.describe("", in.Type)
+	f.addDescription("", in.Type)
 	var slow *clusterv3.Cluster_SlowStartConfig
 	if in.SlowStart != "" {
 		slow = &clusterv3.Cluster_SlowStartConfig{
@@ -50,7 +50,7 @@ func loadBalancing(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cl
 }
 
 func hashPolicy(in *v1alpha1.HashKey, f *fieldParser) *routev3.RouteAction_HashPolicy {
-	f.describe("by "+in.Type, in.Name)
+	f.addDescription("by "+in.Type, in.Name)
 	out := &routev3.RouteAction_HashPolicy{}
 	switch in.Type {
 	case "Header":

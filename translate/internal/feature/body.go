@@ -11,10 +11,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// limitBody answers 413 to requests whose body exceeds maxRequestBody. It skips HTTP upgrades, because Envoy counts
-// their messages as the body. An upgrade cannot bypass the limit: the backend receives only headers until it accepts
-// the upgrade.
-func limitBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+// compileMaxRequestBody compiles maxRequestBody into a filter that answers 413 to requests with a larger body. The
+// filter skips HTTP upgrades, because Envoy would count all traffic on the upgraded connection as the body. A client
+// cannot use this to bypass the limit: the backend receives only headers until it accepts the upgrade.
+func compileMaxRequestBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	limit := spec.MaxRequestBody
 	switch {
 	case limit == nil:

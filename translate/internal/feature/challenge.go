@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// Git and registry clients send their password only after a 401 response has asked for it. A request without
-// credentials is handled by OIDC or forward authentication, so that 401 must also name the policy's other
-// authentication methods.
+// Git and registry clients send their password only after a 401 response has asked for it. In a policy with several
+// authentication methods, a request without credentials goes to OIDC or forward authentication. So the 401 from those
+// two methods must also offer the policy's other methods in WWW-Authenticate.
 
 func realmOf(in *v1alpha1.Basic) string { return cmp.Or(in.Realm, "Restricted") }
 
@@ -27,7 +27,7 @@ func authChallenges(a *v1alpha1.Authentication) (password, other string) {
 		password = `Basic realm="` + realmOf(a.Basic) + `", charset="UTF-8"`
 	}
 	switch {
-	case a.JWT != nil || readsKeyFrom(a.APIKey, "authorization"):
+	case a.JWT != nil || readsAPIKeyFromHeader(a.APIKey, "authorization"):
 		return password, "Bearer"
 	case a.APIKey != nil:
 		return password, "APIKey"
@@ -35,8 +35,9 @@ func authChallenges(a *v1alpha1.Authentication) (password, other string) {
 	return password, "Cookie"
 }
 
-// addBasicChallenge adds the Basic challenge to the 401 responses of an authorization server. For browsers, which would
-// show a password dialog, the value is empty, and Envoy does not write empty headers.
+// addBasicChallenge adds a WWW-Authenticate header with the Basic challenge to the 401 responses of an authorization
+// server. Browsers do not get the header, because they would show a password dialog: for them its value expands to "",
+// and Envoy does not write empty headers.
 func addBasicChallenge(g *Guard) {
 	password, _ := authChallenges(g.Spec.Authentication)
 	if password == "" || !g.Allows(format.Challenges) {

@@ -15,9 +15,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// dropRoundedClaims removes each claim header whose claim is, or contains, a number of magnitude 2^53 or more. Envoy
-// parses numbers as doubles, so the rounded value may identify another user.
-func dropRoundedClaims(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
+// removeRoundedClaimHeaders adds filters that remove each claim header whose claim is, or contains, a number of
+// magnitude 2^53 or more. Envoy parses numbers as doubles and rounds such a number, so the header could identify
+// another user.
+func removeRoundedClaimHeaders(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
 	const exact = 1 << 53
 	between := func(start, end float64) *matcherv3.ValueMatcher {
 		return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{
@@ -33,20 +34,20 @@ func dropRoundedClaims(g *Guard, headers []*jwtv3.JwtClaimToHeader) {
 		}
 		f := newFlag(record.Hash(fmt.Appendf(nil, "%s %q", g.payloadKey(), path)))
 		g.addFilters(f.setterFilter(map[string]condition{"rounded": g.claimMatches(path, rounded)}))
-		all = append(all, removeHeaderIf(f, h.HeaderName)...)
+		all = append(all, removeHeaderIfFlagSet(f, h.HeaderName)...)
 	}
 	if len(all) > 0 {
-		g.addFilters(mutationFilter(slices.Insert(all, 0, removeHeader(scratchHeader))...))
+		g.addFilters(requestMutationFilter(slices.Insert(all, 0, removeHeader(scratchHeader))...))
 	}
 }
 
 // scratchHeader is a temporary header that exists only within one header mutation filter.
 const scratchHeader = "x-fleetgate-scratch"
 
-// removeHeaderIf returns the mutations that remove a header if a flag is set. Envoy has no conditional removal, but it
-// does not write empty values. So the header is removed and then restored from scratchHeader, which is empty if the
-// flag is set.
-func removeHeaderIf(f requestFlag, header string) []*mutationv3.HeaderMutation {
+// removeHeaderIfFlagSet returns the mutations that remove a request header if flag f is set. Envoy has no conditional
+// removal, but it does not write empty values. So the mutations always remove the header, and then write it back from
+// scratchHeader. scratchHeader is empty if the flag is set, and otherwise holds the header's original value.
+func removeHeaderIfFlagSet(f requestFlag, header string) []*mutationv3.HeaderMutation {
 	write := func(name, value string) *mutationv3.HeaderMutation {
 		return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
 			AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
@@ -56,7 +57,7 @@ func removeHeaderIf(f requestFlag, header string) []*mutationv3.HeaderMutation {
 		AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS, KeepEmptyValue: true,
 		Header: &corev3.HeaderValue{Key: scratchHeader}}}}
 	return []*mutationv3.HeaderMutation{
-		write(scratchHeader, f.format()), empty, write(scratchHeader, "%REQ("+scratchHeader+"?"+header+")%"),
+		write(scratchHeader, f.formatString()), empty, write(scratchHeader, "%REQ("+scratchHeader+"?"+header+")%"),
 		removeHeader(header), write(header, "%REQ("+scratchHeader+")%"), removeHeader(scratchHeader),
 	}
 }
@@ -65,6 +66,6 @@ func removeHeader(header string) *mutationv3.HeaderMutation {
 	return &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: header}}
 }
 
-func mutationFilter(each ...*mutationv3.HeaderMutation) *headermutationv3.HeaderMutation {
+func requestMutationFilter(each ...*mutationv3.HeaderMutation) *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{RequestMutations: each}}
 }

@@ -15,35 +15,36 @@ import (
 
 const payloadNamespace = login.PayloadNamespace
 
-// payloadKey returns the key of the policy's claims in payloadNamespace.
+// payloadKey returns the policy's NAMESPACE/NAME. It is the dynamic metadata key under which the policy stores a
+// request's claims.
 func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy.Name }
 
-// addClaims answers 403 unless all conditions on claims hold.
-func addClaims(g *Guard) error {
+// addClaimChecks adds a filter that answers 403 unless the request satisfies every entry in the policy's claims field.
+func addClaimChecks(g *Guard) error {
 	all, err := g.claimConditions(g.Spec.Claims, narrowMatch)
 	if len(all) == 0 {
 		return err
 	}
 	for _, c := range g.Spec.Claims {
-		g.describe("claims."+c.Name, strings.Join(c.AnyOf, ", "))
+		g.describeSetting("claims."+c.Name, strings.Join(c.AnyOf, ", "))
 	}
-	if valueOf(g.Spec.Authentication.JWT).Optional {
+	if valueOrZero(g.Spec.Authentication.JWT).Optional {
 		g.addNotice("claims", "with jwt.optional, a client passes them by sending "+
 			"no token: remove optional, or ask for the claims in a rule that allows")
 	}
 	if g.auth.choices != nil {
-		all = []condition{g.auth.onlyFor(allOf(all...), authJWT, authOIDC)}
+		all = []condition{g.auth.requireForMethods(allOf(all...), authJWT, authOIDC)}
 	}
 	g.requireAll("claims", all...)
 	return nil
 }
 
 func (g *Guard) claimConditions(in []v1alpha1.Claim, r matchMode) (all []condition, _ error) {
-	if a := valueOf(g.Spec.Authentication); len(in) > 0 && a.JWT == nil && a.OIDC == nil {
+	if a := valueOrZero(g.Spec.Authentication); len(in) > 0 && a.JWT == nil && a.OIDC == nil {
 		return nil, errors.New("only a token has claims: add authentication.jwt or authentication.oidc")
 	}
 	for _, c := range in {
-		path, err := splitClaim(c.Name)
+		path, err := parseClaimPath(c.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -56,14 +57,14 @@ func (g *Guard) claimConditions(in []v1alpha1.Claim, r matchMode) (all []conditi
 	return all, nil
 }
 
-// comparedClaims returns the names of all claims that the policy's conditions match on.
-func comparedClaims(spec *v1alpha1.AccessPolicySpec) (names []string) {
+// matchedClaimNames returns the names of all claims that the policy's conditions match on.
+func matchedClaimNames(spec *v1alpha1.AccessPolicySpec) (names []string) {
 	all := slices.Clip(spec.Claims)
 	for _, rule := range spec.Rules {
-		all = append(all, valueOf(rule.Match).Claims...)
+		all = append(all, valueOrZero(rule.Match).Claims...)
 	}
 	for _, limit := range spec.RateLimits {
-		all = append(all, valueOf(limit.Match).Claims...)
+		all = append(all, valueOrZero(limit.Match).Claims...)
 	}
 	for _, c := range all {
 		names = append(names, c.Name)
@@ -77,8 +78,8 @@ func (g *Guard) claimMatches(path []string, value *matcherv3.ValueMatcher) condi
 	return hasMetadata(metadataMatcher(payloadNamespace, append([]string{g.payloadKey()}, path...), value))
 }
 
-// splitClaim splits a claim name into the path of keys within a token's payload. See v1alpha1.Claim for the syntax.
-func splitClaim(name string) ([]string, error) {
+// parseClaimPath splits a claim name into the path of keys within a token's payload. See v1alpha1.Claim for the syntax.
+func parseClaimPath(name string) ([]string, error) {
 	const dot = "\x00"
 	path := []string{strings.ReplaceAll(name, `\.`, dot)}
 	if !strings.Contains(name, "/") {
@@ -130,9 +131,9 @@ func orMatcher(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 		OrMatch: &matcherv3.OrMatcher{ValueMatchers: each}}}
 }
 
-// reservedHeaders lists the headers that cannot carry a claim, because they frame or route a request, or other checks
+// forbiddenClaimHeaders lists the headers that cannot carry a claim, because they frame or route a request, or other checks
 // read them.
-var reservedHeaders = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade",
+var forbiddenClaimHeaders = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade",
 	"keep-alive", "proxy-connection", "expect", "cookie", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
 	"x-forwarded-client-cert"}
 
@@ -141,12 +142,12 @@ var reservedHeaders = []string{"host", "connection", "content-length", "transfer
 func checkClaimHeaders(in []v1alpha1.ClaimHeader, taken []string) (paths [][]string, _ error) {
 	for i, h := range in {
 		name := strings.ToLower(h.Header)
-		if slices.Contains(taken, name) || slices.Contains(reservedHeaders, name) ||
+		if slices.Contains(taken, name) || slices.Contains(forbiddenClaimHeaders, name) ||
 			strings.HasPrefix(name, "x-envoy-") || strings.HasPrefix(name, "x-fleetgate-") {
 			return nil, fmt.Errorf("claimHeaders[%d]: the header %s has another use: choose one like X-User", i,
 				h.Header)
 		}
-		path, err := splitClaim(h.Claim)
+		path, err := parseClaimPath(h.Claim)
 		if err != nil {
 			return nil, fmt.Errorf("claimHeaders[%d]: %w", i, err)
 		}
@@ -161,6 +162,6 @@ func describeClaimHeaders(g *Guard, field string, in []v1alpha1.ClaimHeader) {
 		each = append(each, h.Header+" from "+h.Claim)
 	}
 	if len(each) > 0 {
-		g.describe(field, strings.Join(each, ", "))
+		g.describeSetting(field, strings.Join(each, ", "))
 	}
 }

@@ -35,22 +35,24 @@ var compressibleMatchers = func() (out []*matcherv3.StringMatcher) {
 	return out
 }()
 
-// Envoy selects a compressor only by the content type of a response, and compresses responses that have no content
-// type. So while a response passes through the compressors, its Content-Type header temporarily holds a summary of the
-// form "KEEP|LENGTH|TYPE". KEEP is empty unless the body is already encoded or has a digest. LENGTH is the first digit
-// of the Content-Length, if there is one.
+// Envoy's compressor filter can select responses only by Content-Type, and it also compresses responses that have none.
+// To select by other headers too, we temporarily replace Content-Type with a summary of the form "KEEP|LENGTH|TYPE"
+// while a response passes through the compressors. KEEP is non-empty if the body must stay unchanged, because it is
+// already encoded or has a digest. LENGTH is the first digit of the Content-Length, if there is one. TYPE is the
+// original Content-Type.
 const (
-	summaryFormat = "%RESP(content-digest?repr-digest):1%%RESP(digest?content-md5):1%%RESP(content-encoding):1%|" +
+	responseSummaryFormat = "%RESP(content-digest?repr-digest):1%%RESP(digest?content-md5):1%%RESP(content-encoding):1%|" +
 		"%RESP(content-length):1%|%RESP(content-type)%"
-	savedTypeHeader = "x-envoy-fleetgate-content-type"
+	savedContentTypeHeader = "x-envoy-fleetgate-content-type"
 	// acceptRangesFormat sets Accept-Ranges to "none" in a response that a compressor has encoded, because ranges refer
 	// to uncompressed bytes.
 	acceptRangesFormat = "%CEL('content-encoding' in response.headers && " +
 		"response.headers['content-type'].startsWith('|') ? 'none' : '')%"
 )
 
-// summaryMatchers matches the summaries of the responses that an algorithm may compress. An algorithm that cannot
-// stream requires a Content-Length.
+// summaryMatchers returns matchers for the responses that an algorithm may compress. They apply to a Content-Type that
+// has been replaced with responseSummaryFormat. If the algorithm cannot stream, they match only responses with a
+// Content-Length.
 func summaryMatchers(streams bool) []*matcherv3.StringMatcher {
 	length := `\d`
 	if streams {
@@ -83,7 +85,7 @@ func withSummaryFilters(compressors []proto.Message) []proto.Message {
 	}
 	return slices.Concat(
 		filter(set("accept-ranges", acceptRangesFormat, ifPresent), remove("content-type"),
-			set("content-type", "%RESP("+savedTypeHeader+")%", always), remove(savedTypeHeader)),
+			set("content-type", "%RESP("+savedContentTypeHeader+")%", always), remove(savedContentTypeHeader)),
 		compressors,
-		filter(set(savedTypeHeader, "%RESP(content-type)%", always), set("content-type", summaryFormat, always)))
+		filter(set(savedContentTypeHeader, "%RESP(content-type)%", always), set("content-type", responseSummaryFormat, always)))
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// encodings maps each algorithm to its name in Accept-Encoding and to Envoy's compressor library.
-var encodings = map[v1alpha1.Compression]struct {
+// compressionAlgorithms maps each algorithm to its name in Accept-Encoding and to Envoy's compressor library.
+var compressionAlgorithms = map[v1alpha1.Compression]struct {
 	name      string
 	library   proto.Message
 	canStream bool // The library flushes each chunk of a body immediately.
@@ -29,13 +29,14 @@ var encodings = map[v1alpha1.Compression]struct {
 	"Zstd": {"zstd", &zstdv3.Zstd{}, false},
 }
 
-// minCompressedSize is the size in bytes below which compression saves less than its headers cost.
-const minCompressedSize = 256
+// minSizeToCompress is the size in bytes below which compression saves less than its headers cost.
+const minSizeToCompress = 256
 
-// compress compresses responses. Among the algorithms that the client ranks highest, it picks the first in the policy's
-// list. Envoy can prefer only one algorithm, and otherwise follows the order of Accept-Encoding. So with three
-// algorithms, clients that do not accept the first get a separate set of filters that prefers the second.
-func compress(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
+// compileCompression compiles the compression field into filters that compress responses. Among the algorithms that the
+// client ranks highest, the filters pick the first in the policy's list. Envoy can prefer only one algorithm, and
+// otherwise follows the order of Accept-Encoding. So if the policy lists three algorithms, clients that do not accept
+// the first get a separate set of filters that prefers the second.
+func compileCompression(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error) {
 	if spec.Compression == nil {
 		return nil, nil
 	}
@@ -44,14 +45,14 @@ func compress(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error
 		return offEffect(envoy.CompressionSlot)
 	}
 	careful := objects.Allows(format.CarefulCompression)
-	filters, err := compressors(order, careful)
+	filters, err := compressorFilters(order, careful)
 	if err != nil {
 		return nil, err
 	}
 	cases := []envoy.Case{envoy.IfGRPC()}
 	if len(order) > 2 {
-		cases = append(cases, envoy.IfAccepts(encodings[order[0]].name, filters...))
-		if filters, err = compressors(order[1:], careful); err != nil {
+		cases = append(cases, envoy.IfAccepts(compressionAlgorithms[order[0]].name, filters...))
+		if filters, err = compressorFilters(order[1:], careful); err != nil {
 			return nil, err
 		}
 	}
@@ -59,11 +60,12 @@ func compress(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effect, error
 	return &Effect{Value: strings.Join(toStrings(order), ", "), Filter: envoy.CompressionSlot, Config: config}, err
 }
 
-// compressors returns a filter for each algorithm, and prefers the first algorithm. If careful is set, the filters
-// select responses by their summary and not only by content type: see compressible.go.
-func compressors(order []v1alpha1.Compression, careful bool) (out []proto.Message, err error) {
+// compressorFilters returns a compressor filter for each algorithm, with the first marked as preferred. By default the
+// filters select responses by content type alone. If careful is set, they also consider a response's length, encoding
+// and digest: see withSummaryFilters.
+func compressorFilters(order []v1alpha1.Compression, careful bool) (out []proto.Message, err error) {
 	for i, algorithm := range order {
-		e, known := encodings[algorithm]
+		e, known := compressionAlgorithms[algorithm]
 		if !known {
 			return nil, fmt.Errorf("%q is not supported: use Brotli, Gzip or Zstd", algorithm)
 		}
@@ -80,7 +82,7 @@ func compressors(order []v1alpha1.Compression, careful bool) (out []proto.Messag
 			ChooseFirst:       i == 0,
 			ResponseDirectionConfig: &compressorv3.Compressor_ResponseDirectionConfig{
 				CommonConfig: &compressorv3.Compressor_CommonDirectionConfig{
-					MinContentLength: wrapperspb.UInt32(minCompressedSize), ContentTypeMatcher: types},
+					MinContentLength: wrapperspb.UInt32(minSizeToCompress), ContentTypeMatcher: types},
 				WeakenEtagOnCompress:        true,          // Otherwise Envoy drops the ETag.
 				UncompressibleResponseCodes: []uint32{206}, // Content-Range refers to uncompressed bytes.
 			},

@@ -14,22 +14,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// MaxContentSize is the size limit in bytes for a direct response, and for all error pages of a policy together. Each
-// Envoy route has its own copy, which is sent again whenever any route of its RouteConfiguration changes.
+// MaxContentSize is the size limit in bytes for the body of a direct response, and for all error pages of a policy
+// together. It is small because each Envoy route holds a copy of the content, which is sent again whenever any route in
+// the same RouteConfiguration changes.
 const MaxContentSize = 32 << 10
 
-// content is a response body with its content type. Envoy sends the body verbatim: "%" has no special meaning.
-type content struct {
+// responseContent is a response body with its content type. Envoy sends the body verbatim: "%" has no special meaning.
+type responseContent struct {
 	body        []byte
 	contentType *corev3.HeaderValueOption
 }
 
-func (c content) dataSource() *corev3.DataSource {
+func (c responseContent) dataSource() *corev3.DataSource {
 	return &corev3.DataSource{Specifier: &corev3.DataSource_InlineBytes{InlineBytes: c.body}}
 }
 
 // readContent reads a response body from the spec or from a ConfigMap. Its errors begin with the name of a field.
-func readContent(in v1alpha1.Content, usualType string, objects Objects) (out content, err error) {
+func readContent(in v1alpha1.Content, usualType string, objects Objects) (out responseContent, err error) {
 	kind := cmp.Or(in.ContentType, usualType)
 	if name, _, err := mime.ParseMediaType(kind); err != nil || !strings.Contains(name, "/") ||
 		strings.ContainsFunc(kind, unicode.IsControl) {
@@ -39,7 +40,7 @@ func readContent(in v1alpha1.Content, usualType string, objects Objects) (out co
 	field := "body"
 	switch {
 	case in.ConfigMapRef == nil:
-		out.body = []byte(valueOf(in.Body))
+		out.body = []byte(valueOrZero(in.Body))
 	case in.Body != nil:
 		return out, errors.New("body and configMapRef are both set: remove one")
 	default:

@@ -23,7 +23,7 @@ func CORS(in *gatewayv1.HTTPCORSFilter, exposed ...string) (Filter, error) {
 		Methods:     toStrings(in.AllowMethods),
 		Headers:     toStrings(in.AllowHeaders),
 		Expose:      append(toStrings(in.ExposeHeaders), exposed...),
-		Credentials: valueOf(in.AllowCredentials),
+		Credentials: valueOrZero(in.AllowCredentials),
 		MaxAge:      in.MaxAge,
 	}
 	config, err := envoy.CORS(policy)

@@ -15,8 +15,8 @@ import (
 // The agent checks passwords and API keys. Envoy's own filters would need the credentials in the route configuration,
 // which is stored unencrypted, and they do not support salted hashes.
 
-// addBasic answers 401 to requests without a user name and password from the policy's htpasswd file.
-func addBasic(g *Guard) error {
+// addBasicAuth answers 401 to requests without a user name and password from the policy's htpasswd file.
+func addBasicAuth(g *Guard) error {
 	if a := g.Spec.Authentication; a == nil || a.Basic == nil {
 		return nil
 	}
@@ -31,15 +31,15 @@ func addBasic(g *Guard) error {
 		return err
 	}
 	users, skipped, err := credential.ReadUsers(file)
-	if err = g.warnOfSkipped("authentication.basic", in.SecretRef.Name, skipped, err); err != nil {
+	if err = g.warnOfUnusableCredentials("authentication.basic", in.SecretRef.Name, skipped, err); err != nil {
 		return err
 	}
-	g.describe("authentication.basic", "users of Secret "+in.SecretRef.Name)
-	return g.addAgentCheck(credential.CheckBasic, g.Seal("users", users.Bytes()), settings, headers...)
+	g.describeSetting("authentication.basic", "users of Secret "+in.SecretRef.Name)
+	return g.addAgentCheck(credential.CheckBasic, g.AddSealedSecret("users", users.Bytes()), settings, headers...)
 }
 
-// addAPIKey answers 401 to requests without one of the API keys in the policy's Secret.
-func addAPIKey(g *Guard) error {
+// addAPIKeyAuth answers 401 to requests without one of the API keys in the policy's Secret.
+func addAPIKeyAuth(g *Guard) error {
 	if a := g.Spec.Authentication; a == nil || a.APIKey == nil {
 		return nil
 	}
@@ -58,14 +58,14 @@ func addAPIKey(g *Guard) error {
 		return err
 	}
 	keys, skipped, err := credential.ReadKeys(data)
-	if err = g.warnOfSkipped("authentication.apiKey", in.SecretRef.Name, skipped, err); err != nil {
+	if err = g.warnOfUnusableCredentials("authentication.apiKey", in.SecretRef.Name, skipped, err); err != nil {
 		return err
 	}
-	g.describe("authentication.apiKey", "keys of Secret "+in.SecretRef.Name)
+	g.describeSetting("authentication.apiKey", "keys of Secret "+in.SecretRef.Name)
 	if in.ForwardCredentials && !g.ReportOnly {
-		requireSingleKey(g, from)
+		requireSingleAPIKey(g, from)
 	}
-	return g.addAgentCheck(credential.CheckAPIKey, g.Seal("keys", keys.Bytes()), settings, headers...)
+	return g.addAgentCheck(credential.CheckAPIKey, g.AddSealedSecret("keys", keys.Bytes()), settings, headers...)
 }
 
 // apiKeySources returns the locations of an API key in a request, and the headers that the agent needs to read them.

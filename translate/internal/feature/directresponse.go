@@ -10,9 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// maxGRPCMessage is the size limit in bytes for the body of a direct response to a gRPC call. Envoy sends the body in a
+// maxGRPCDirectResponseSize is the size limit in bytes for the body of a direct response to a gRPC call. Envoy sends the body in a
 // header, where escaping can triple its size, and many clients accept only 8 KiB of headers.
-const maxGRPCMessage = 2048
+const maxGRPCDirectResponseSize = 2048
 
 // directResponseFilter returns a filter that answers requests with a fixed response. Error pages do not replace its
 // body.
@@ -21,11 +21,11 @@ func directResponseFilter(in *v1alpha1.DirectResponse, objects Objects, grpc boo
 	if err != nil {
 		return Filter{}, err
 	}
-	if err := checkResponse(int(in.Status), len(c.body), grpc); err != nil {
+	if err := checkDirectResponse(int(in.Status), len(c.body), grpc); err != nil {
 		return Filter{}, err
 	}
 	noPage, err := envoy.InSlot()
-	return Filter{Traits: Answers, Excludes: Answers | needsBackend | setsPath, Size: len(c.body),
+	return Filter{Traits: Answers, ExcludedTraits: Answers | needsBackend | setsPath, Size: len(c.body),
 		Edit: func(r *routev3.Route, _ Place) {
 			action := envoy.DirectResponse(uint32(in.Status))
 			r.Action = action
@@ -40,7 +40,7 @@ func directResponseFilter(in *v1alpha1.DirectResponse, objects Objects, grpc boo
 		}}, err
 }
 
-func checkResponse(status, size int, grpc bool) error {
+func checkDirectResponse(status, size int, grpc bool) error {
 	empty := []int{204, 205, 304}
 	switch {
 	case status < 200 || status > 599:
@@ -49,8 +49,8 @@ func checkResponse(status, size int, grpc bool) error {
 		return fmt.Errorf("status %d cannot have a body: remove it, or use 200", status)
 	case grpc && status < 400:
 		return fmt.Errorf("status %d is no error, and gRPC calls can only be refused: use one such as 503", status)
-	case grpc && size > maxGRPCMessage:
-		return fmt.Errorf("the body has %d bytes, the limit for gRPC is %d: shorten it", size, maxGRPCMessage)
+	case grpc && size > maxGRPCDirectResponseSize:
+		return fmt.Errorf("the body has %d bytes, the limit for gRPC is %d: shorten it", size, maxGRPCDirectResponseSize)
 	}
 	return nil
 }

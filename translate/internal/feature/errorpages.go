@@ -17,10 +17,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// preservedHeaders lists the headers that an error page keeps from the response that it replaces. They tell a client
-// what to do next, or a script needs them to see the status. Envoy drops all other headers. Set-Cookie cannot be
-// preserved, because Envoy would join its lines: see envoy.SpareLogins.
-var preservedHeaders = []string{"www-authenticate", "retry-after", "allow", "content-range", "cache-control", "vary",
+// headersKeptByErrorPages lists the headers that an error page keeps from the response that it replaces. Some tell the
+// client what to do next, and the CORS headers let a browser script read the status. Envoy drops all other headers.
+// Set-Cookie cannot be preserved, because Envoy would join several cookies into one line: see envoy.SpareLogins.
+var headersKeptByErrorPages = []string{"www-authenticate", "retry-after", "allow", "content-range", "cache-control", "vary",
 	"strict-transport-security", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset",
 	"access-control-allow-origin", "access-control-allow-credentials", "access-control-expose-headers"}
 
@@ -33,12 +33,12 @@ func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effe
 	if len(*spec.ErrorPages) == 0 {
 		return offEffect(envoy.ErrorPagesSlot)
 	}
-	kept, spares := preservedHeaders, objects.Allows(format.SparingLogins)
+	kept, spares := headersKeptByErrorPages, objects.Allows(format.SparingLogins)
 	if spares {
 		kept = append(slices.Clip(kept), "location")
 	}
 	save, restore := preserveHeaders(kept)
-	pages, codes, err := readPages(*spec.ErrorPages, restore, objects)
+	pages, codes, err := readErrorPages(*spec.ErrorPages, restore, objects)
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +56,8 @@ func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effe
 		HasContent: true}, err
 }
 
-// readPages returns the error pages and the status codes of all pages. It adds the given headers to each page.
-func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, objects Objects) (out []envoy.OnStatus,
+// readErrorPages returns the error pages and the status codes of all pages. It adds the given headers to each page.
+func readErrorPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, objects Objects) (out []envoy.OnStatus,
 	codes []string, err error) {
 	size := 0
 	for i, page := range in {

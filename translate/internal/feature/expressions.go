@@ -8,10 +8,11 @@ import (
 	httprbacv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/rbac/v3"
 )
 
-// userFlagFilter is like requestFlag.setterFilter, for conditions that a policy's author writes. It also adds their
-// regular expressions to g.Expressions, which counts towards the budget for loading expressions. Expressions from
-// headerContains are exempt: the budget predates them, and policies that fit it before must still fit.
-func (g *Guard) userFlagFilter(f requestFlag, values map[string]condition) *httprbacv3.RBAC {
+// flagSetterForUserConditions returns the filter that sets flag f, for conditions that a policy's author wrote. Unlike
+// requestFlag.setterFilter, it also adds the conditions' regular expressions to g.Expressions, so that they count
+// towards the limit on expressions that a proxy must compile. Expressions from headerContains are not counted: the
+// limit existed before they did, and policies that were within it must stay valid.
+func (g *Guard) flagSetterForUserConditions(f requestFlag, values map[string]condition) *httprbacv3.RBAC {
 	for _, value := range slices.Sorted(maps.Keys(values)) {
 		g.Expressions = appendRegexps(g.Expressions, values[value])
 	}

@@ -24,7 +24,8 @@ type Objects interface {
 	Data(kind, name string) (map[string][]byte, error)
 	// Server resolves a backend that Envoy itself calls, such as an authorization server.
 	Server(ref gatewayv1.BackendObjectReference, grpc bool) (Server, error)
-	// Allows reports whether the replica group has reached the given format level.
+	// Allows reports whether the Raft group has reached the given format level, so that records may use the features of
+	// that level.
 	Allows(level int) bool
 }
 
@@ -34,8 +35,8 @@ type Server struct {
 	Cluster, Authority string
 }
 
-// UnresolvedError means that a reference points to a missing or unusable object. Any other error makes a policy
-// invalid.
+// UnresolvedError means that a reference points to a missing or unusable object. A policy reports it in its
+// ResolvedRefs condition, and reports any other error in its Accepted condition.
 type UnresolvedError struct {
 	Reason, Message string
 	Code            string       // as in record.Problem
@@ -47,8 +48,8 @@ func (u *UnresolvedError) Error() string { return u.Message }
 // ReasonInvalidData is the reason of an UnresolvedError for a missing or malformed Secret or ConfigMap.
 const ReasonInvalidData = "InvalidDataRef"
 
-// invalidData returns the error for a Secret or ConfigMap that cannot be used. The message must not quote the data.
-func invalidData(format string, args ...any) error {
+// invalidDataError returns the error for a Secret or ConfigMap that cannot be used. The message must not quote the data.
+func invalidDataError(format string, args ...any) error {
 	return &UnresolvedError{Reason: ReasonInvalidData, Message: fmt.Sprintf(format, args...)}
 }
 
@@ -69,8 +70,8 @@ func (g *Guard) addNotice(field, message string) {
 	g.Warnings = append(g.Warnings, p)
 }
 
-// ReadValue returns the value that ref names in a ConfigMap or Secret. If ref has no key, ReadValue uses the object's
-// only key, or else the first key in usual that exists.
+// ReadValue returns the value that ref names in a ConfigMap or Secret. If ref names no key, ReadValue uses the object's
+// key if there is exactly one, and otherwise tries the default keys listed in usual, in order.
 func ReadValue(objects Objects, kind string, ref v1alpha1.KeyRef, usual ...string) ([]byte, error) {
 	data, err := objects.Data(kind, ref.Name)
 	if err != nil {
@@ -91,7 +92,7 @@ func ReadValue(objects Objects, kind string, ref v1alpha1.KeyRef, usual ...strin
 	}
 	has := strings.Join(keys[:min(len(keys), 10)], ", ")
 	if ref.Key == "" {
-		return nil, invalidData("%s %s has %d keys (%s): name one in the field key", kind, ref.Name, len(keys), has)
+		return nil, invalidDataError("%s %s has %d keys (%s): name one in the field key", kind, ref.Name, len(keys), has)
 	}
-	return nil, invalidData("%s %s has no key %q, only [%s]: add it, or name another", kind, ref.Name, ref.Key, has)
+	return nil, invalidDataError("%s %s has no key %q, only [%s]: add it, or name another", kind, ref.Name, ref.Key, has)
 }

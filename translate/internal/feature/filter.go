@@ -10,14 +10,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Filter describes how one filter of a rule or backendRef changes an Envoy route. The compiler knows only its traits.
+// Filter describes how one filter of a rule or backendRef changes an Envoy route. The compiler never inspects a
+// filter's settings, and makes its decisions from Traits.
 type Filter struct {
 	Name string // used in messages
 	// Traits are the filter's own traits. Excludes are the traits that no other filter in the same list may have.
-	Traits, Excludes Trait
-	Edit             func(*routev3.Route, Place)
-	Size             int // bytes of user-supplied content that Edit adds
-	// Stage is set instead of Edit for a filter that occupies a route slot. Servers are the backends that it calls.
+	Traits, ExcludedTraits Trait
+	Edit                   func(*routev3.Route, Place)
+	Size                   int // bytes of user-supplied content that Edit adds
+	// Stage is the configuration for a route slot, one of the placeholder HTTP filters that each route can fill. A
+	// filter that needs such a slot sets Stage instead of Edit. Servers are the backends that the stage calls.
 	Stage   *anypb.Any
 	Servers []record.Key
 }
@@ -34,12 +36,13 @@ const (
 	needsBackend // the filter affects only requests that reach a backend
 )
 
-// Place describes where an Envoy route is served.
+// Place describes the listener and the match for which an Envoy route is built.
 type Place struct {
 	Scheme string // the listener's scheme, or "" for any
 	Port   int32  // the listener's port, or 0 for any
 	Path   string // the path of the match
-	// OwnAnswer means that the route responds without a backend, and that a separate route handles its CORS preflights.
+	// OwnAnswer means that Envoy itself answers the route's requests, without a backend, and that a separate route
+	// handles their CORS preflights.
 	OwnAnswer bool
 }
 
@@ -55,7 +58,7 @@ func (all Filters) Any(t Trait) bool {
 func (all Filters) CheckConflicts() error {
 	for i, f := range all {
 		for _, g := range all[:i] {
-			if f.Name != g.Name && f.Traits&g.Excludes|g.Traits&f.Excludes != 0 {
+			if f.Name != g.Name && f.Traits&g.ExcludedTraits|g.Traits&f.ExcludedTraits != 0 {
 				return fmt.Errorf("%s and %s are mutually exclusive: remove one", min(f.Name, g.Name),
 					max(f.Name, g.Name))
 			}
@@ -76,8 +79,8 @@ func (all Filters) Edit(route *routev3.Route, at Place) {
 	}
 }
 
-// valueOf returns the value that p points to, or the zero value if p is nil.
-func valueOf[T any](p *T) (out T) {
+// valueOrZero returns the value that p points to, or the zero value if p is nil.
+func valueOrZero[T any](p *T) (out T) {
 	if p != nil {
 		out = *p
 	}

@@ -11,9 +11,11 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A requestFlag passes a decision about a request to later filters. It is stored in dynamic metadata, which clients
-// cannot write. Envoy cannot nest conditional filters in a filter slot, but it does record which shadow rule of an RBAC
-// filter a request matches. The name of that rule is the flag's value.
+// A requestFlag passes a decision about a request to later filters, which use it to decide whether to run. It is needed
+// because Envoy cannot nest conditional filters in a filter slot.
+//
+// An RBAC filter with only shadow rules sets the flag: Envoy records the name of the matching rule in dynamic metadata,
+// which clients cannot write. That rule name is the flag's value.
 type requestFlag string
 
 const flagNamespace = "envoy.filters.http.rbac"
@@ -21,7 +23,7 @@ const flagNamespace = "envoy.filters.http.rbac"
 // newFlag returns the flag with the given name. All policies that apply to a request share flags of the same name.
 func newFlag(name string) requestFlag { return requestFlag(resource.FlagPrefix + name + ".") }
 
-func (f requestFlag) key() string { return string(f) + "shadow_effective_policy_id" }
+func (f requestFlag) metadataKey() string { return string(f) + "shadow_effective_policy_id" }
 
 // setterFilter returns a filter that sets the flag to the first value, in lexical order, whose condition holds. If no
 // condition holds, the flag keeps its value.
@@ -41,7 +43,7 @@ func (f requestFlag) matcher(values ...string) *matcherv3.MetadataMatcher {
 		each = append(each,
 			&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactMatcher(v)}})
 	}
-	return metadataMatcher(flagNamespace, []string{f.key()}, orMatcher(each))
+	return metadataMatcher(flagNamespace, []string{f.metadataKey()}, orMatcher(each))
 }
 
 // hasValue returns the condition that the flag has one of the given values.
@@ -52,14 +54,14 @@ func (f requestFlag) hasValue(values ...string) condition {
 	return hasMetadata(f.matcher(values...))
 }
 
-// format returns the Envoy format string that expands to the flag's value.
-func (f requestFlag) format() string {
-	return "%DYNAMIC_METADATA(" + flagNamespace + ":" + f.key() + ")%"
+// formatString returns the Envoy format string that expands to the flag's value.
+func (f requestFlag) formatString() string {
+	return "%DYNAMIC_METADATA(" + flagNamespace + ":" + f.metadataKey() + ")%"
 }
 
-// toFilterState returns the filter that copies the flag into the filter state of the same name.
-func (f requestFlag) toFilterState() *setstatev3.Config {
-	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterState(string(f), f.format())}}
+// copyToFilterStateFilter returns the filter that copies the flag into the filter state of the same name.
+func (f requestFlag) copyToFilterStateFilter() *setstatev3.Config {
+	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterState(string(f), f.formatString())}}
 }
 
 // filterState returns the configuration that sets a filter state key to the expansion of a format string.

@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 )
 
-// defaultRequestHeaders lists the headers that every authorization server receives, in addition to Authorization.
-var defaultRequestHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent", "x-forwarded-for",
+// defaultForwardAuthHeaders lists the headers that every authorization server receives, in addition to Authorization.
+var defaultForwardAuthHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent", "x-forwarded-for",
 	"x-forwarded-proto", "x-request-id", "x-requested-with"}
 
 // addForwardAuth makes an external authorization server allow or deny each request.
@@ -43,12 +43,12 @@ func addForwardAuth(g *Guard) (err error) {
 	if err != nil {
 		return err
 	}
-	out.Cluster, out.Sent = server.Cluster, append(out.Sent, defaultRequestHeaders...)
+	out.Cluster, out.Sent = server.Cluster, append(out.Sent, defaultForwardAuthHeaders...)
 	if kind, _ := server.Key.BackendObject(); backendref.Named(kind).VirtualHost == backendref.Yes {
 		out.Host = server.Authority
 	}
 	g.Refs = append(g.Refs, server.Key)
-	g.describe("authentication.forward", server.Authority+out.Path)
+	g.describeSetting("authentication.forward", server.Authority+out.Path)
 	addBasicChallenge(g)
 	g.addPausingFilters(out.Filters()...)
 	return nil

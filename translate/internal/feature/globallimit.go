@@ -17,21 +17,22 @@ import (
 )
 
 const (
-	// globalLimitDomain names the configuration of the rate limit service. That configuration has one entry per period,
-	// which allows resource.LimiterTokens for each descriptor value, and routes send the cost of each request. Routes
-	// could send their limits instead, but then envoyproxy/ratelimit would keep statistics for each client and never
-	// free them.
+	// globalLimitDomain is the domain that selects Fleetgate's configuration in the rate limit service. That
+	// configuration has one entry per period, which allows resource.LimiterTokens tokens for each descriptor value. A
+	// route enforces its own limit by charging each request a share of those tokens. Routes could send their limits as
+	// overrides instead, but then envoyproxy/ratelimit would keep statistics for each client and never free them.
 	globalLimitDomain = "fleetgate"
 	// globalLimitTimeout is long enough for a service on another continent. While the service hangs, each request is
 	// delayed by this long.
 	globalLimitTimeout = 500 * time.Millisecond
 )
 
-// addGlobalLimits calls the rate limit service for requests that have passed all other checks, including the per-proxy
-// copies of the same limits. If the service does not answer, or the Gateway has no service, the request is allowed.
+// addGlobalLimits adds a final stage that calls the external rate limit service. Requests reach it only after all other
+// checks, including each proxy's local enforcement of the same limits. If the service does not answer, or the Gateway
+// has none, the request is allowed.
 func addGlobalLimits(g *Guard) error {
-	all, err := limitsOf(g)
-	all = slices.DeleteFunc(all, func(l limit) bool { return !l.global })
+	all, err := rateLimitsOf(g)
+	all = slices.DeleteFunc(all, func(l rateLimit) bool { return !l.global })
 	var quotas []*routev3.RateLimit
 	for _, l := range all {
 		cost := &routev3.RateLimit_HitsAddend{Number: wrapperspb.UInt64(uint64(l.cost()))}
@@ -59,10 +60,11 @@ func addGlobalLimits(g *Guard) error {
 	return err
 }
 
-// descriptor returns the action that names a request's counter in the rate limit service. A per-client limit uses the
-// hash that the local limiter has returned, so no address, header or claim leaves the proxy.
-func (l limit) descriptor() *routev3.RateLimit_Action {
-	if !l.hashed {
+// descriptor returns the action that names a request's counter in the rate limit service. A per-client limit uses a
+// hash of the client's identity, so no address, header or claim leaves the proxy. The hash comes from the earlier
+// ext_authz call to the proxy's own limiter listener (resource.Limiter).
+func (l rateLimit) descriptor() *routev3.RateLimit_Action {
+	if !l.keyIsHashed {
 		return &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_GenericKey_{
 			GenericKey: &routev3.RateLimit_Action_GenericKey{DescriptorKey: l.class.Name, DescriptorValue: l.id}}}
 	}

@@ -10,9 +10,9 @@ import (
 // GRPCWebHeaders lists the response headers that CORS must expose to gRPC-Web clients.
 var GRPCWebHeaders = []string{"grpc-status", "grpc-message", "grpc-status-details-bin"}
 
-// translateGRPCWeb turns gRPC-Web requests into gRPC. Envoy selects the route before this translation: see
+// compileGRPCWeb turns gRPC-Web requests into gRPC. Envoy selects the route before this translation: see
 // envoy.MatchGRPCWeb.
-func translateGRPCWeb(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+func compileGRPCWeb(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	switch {
 	case spec.GRPCWeb == nil:
 		return nil, nil

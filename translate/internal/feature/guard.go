@@ -19,45 +19,47 @@ var accessFeatures = []struct {
 	field string
 	add   func(*Guard) error
 }{
-	{"spec", checkLevel},
+	{"spec", checkFormatLevel},
 	{"mode", checkMode},
-	{"authentication", hideQuery},
-	{"addresses", addAddresses},
+	{"authentication", hideQueryFromLogs},
+	{"addresses", addAddressRules},
 	{"rateLimits", addPreAuthLimits},
 	{"authentication", chooseAuthMethod},
-	{"authentication.basic", forAuthMethod(authBasic, addBasic)},
-	{"authentication.apiKey", forAuthMethod(authAPIKey, addAPIKey)},
+	{"authentication.basic", forAuthMethod(authBasic, addBasicAuth)},
+	{"authentication.apiKey", forAuthMethod(authAPIKey, addAPIKeyAuth)},
 	{"authentication.forward", forAuthMethod(authForward, addForwardAuth)},
-	{"authentication.oidc", forAuthMethod(authOIDC, addOIDC)},
-	{"authentication.jwt", forAuthMethod(authJWT, addJWT)},
+	{"authentication.oidc", forAuthMethod(authOIDC, addOIDCAuth)},
+	{"authentication.jwt", forAuthMethod(authJWT, addJWTAuth)},
 	{"authentication", endAuthStage},
 	{"authentication", reportAuthFailures},
 	{"authentication.oidc", addSessionClaims},
 	{"authentication.jwt", addJWTCorrections},
-	{"claims", addClaims},
+	{"claims", addClaimChecks},
 	{"absentClaims", checkAbsentClaims},
-	{"rules", addRules},
+	{"rules", addAccessRules},
 	{"rateLimits", addPostAuthLimits},
 	{"rateLimits", addGlobalLimits},
-	{"mode", addReport},
+	{"mode", addReportFilters},
 }
 
-// Guard is a compiled AccessPolicy.
+// Guard compiles one AccessPolicy. It holds the inputs of Compile, its results and its working state.
 type Guard struct {
 	Cluster string // the member cluster
 	Policy  record.Object
 	Spec    *v1alpha1.AccessPolicySpec
 	Objects Objects
-	// MAC returns a digest that only the replicas can compute.
+	// MAC returns a keyed hash of its input. Only the replicas have the key.
 	MAC func([]byte) string
 	// AllowLoopback allows identity providers on loopback addresses, as when everything runs on one machine.
 	AllowLoopback bool
-	// Allows reports whether the replica group has reached the given format level.
+	// Allows reports whether the Raft group has reached the given format level, so that records may use the features of
+	// that level.
 	Allows func(level int) bool
 	// ReportOnly means that the policy is in Report mode and denies nothing: see report.go.
 	ReportOnly bool
 
-	// Stages holds the configurations of consecutive filter slots. There are at most envoy.RouteSlots of them.
+	// Stages holds the policy's compiled checks. Each stage is a chain of HTTP filters that fills one filter slot of a
+	// route, and the slots are consecutive. There are at most envoy.RouteSlots stages.
 	Stages []*anypb.Any
 	// Filters lists the filters of Stages and GlobalLimits. It is complete only for a policy without authentication.
 	Filters []proto.Message
@@ -86,15 +88,15 @@ type Guard struct {
 	auth               authSelector
 	err                error
 
-	failureConditions map[string]condition // the checks to report in Report mode: see reportUnless
-	usesLimiter       bool                 // reportOverLimit has already added its check
-	wouldSetHeaders   []string             // see record.GuardHeaders
+	failureConditions  map[string]condition // the checks to report in Report mode: see reportUnless
+	hasOverLimitReport bool                 // reportOverLimit has already added its check for denied requests
+	wouldSetHeaders    []string             // see record.GuardHeaders
 }
 
 // Compile compiles the policy. It reads the fields from Cluster to ReportOnly, and fills in the other fields.
 func (g *Guard) Compile() {
 	if g.Spec.Public {
-		g.describe("public", "all requests are allowed")
+		g.describeSetting("public", "all requests are allowed")
 	}
 	for _, c := range accessFeatures {
 		if err := cmp.Or(c.add(g), g.err); err != nil {
@@ -108,7 +110,7 @@ func (g *Guard) Compile() {
 		g.Headers = HeadersOf(g.Spec)
 	}
 	if len(g.wouldSetHeaders) > 0 && g.Objects.Allows(format.ReportedHeaders) {
-		g.Headers = new(valueOf(g.Headers))
+		g.Headers = new(valueOrZero(g.Headers))
 		g.Headers.WouldSet = g.wouldSetHeaders
 	}
 	if len(g.pendingFilters) > 0 {
@@ -125,15 +127,16 @@ func (g *Guard) addFilters(filters ...proto.Message) {
 	g.pendingFilters = append(g.pendingFilters, filters...)
 }
 
-// addPausingFilters adds filters, the last of which may pause a request. It ends the stage, because a filter slot skips
-// everything after a filter that pauses. Mutually exclusive authentication methods are an exception: they share one
-// stage, which endAuthStage ends.
+// addPausingFilters adds filters, the last of which may pause a request to wait for another service. It then ends the
+// current stage, because Envoy skips the rest of a filter slot after a filter that pauses. While a policy chooses among
+// authentication methods, the stage stays open: only one method runs per request, so all of them share one stage, which
+// endAuthStage ends.
 func (g *Guard) addPausingFilters(filters ...proto.Message) {
 	if g.ReportOnly {
 		setShadowMode(filters)
 	}
-	if g.auth.choices != nil && g.auth.current != "" {
-		g.auth.limitToCurrent(filters)
+	if g.auth.choices != nil && g.auth.currentMethod != "" {
+		g.auth.restrictToCurrentMethod(filters)
 		g.addFilters(filters...)
 		return
 	}
@@ -157,14 +160,15 @@ func (g *Guard) marshalCondition(c condition) []byte {
 	return b
 }
 
-// describe records a human-readable value for a field.
-func (g *Guard) describe(field, value string) {
+// describeSetting adds a field's human-readable value to g.Settings.
+func (g *Guard) describeSetting(field, value string) {
 	g.Settings = append(g.Settings, record.Setting{Field: field, Value: value})
 }
 
-// Seal stores a part of the policy's credentials in an encrypted record, which proxies receive as a generic secret over
-// SDS. It returns the secret's name in SDS.
-func (g *Guard) Seal(part string, plain []byte) string {
+// AddSealedSecret adds one of the policy's secrets to g.Secrets, to be stored in an encrypted record. Proxies receive
+// it as a generic secret over SDS. part distinguishes it from the policy's other secrets. Seal returns the secret's
+// name in SDS.
+func (g *Guard) AddSealedSecret(part string, plain []byte) string {
 	k := record.Key{Cluster: g.Cluster, Namespace: g.Policy.Namespace, Kind: record.KindSecret,
 		Name: g.Policy.Kind + ":" + g.Policy.Name + ":" + part}
 	if g.Secrets == nil {

@@ -11,11 +11,11 @@ import (
 
 // HeadersOf returns the request headers that an AccessPolicy reads, sets and removes, or nil if there are none.
 func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
-	a := valueOf(spec.Authentication)
-	out := &record.GuardHeaders{Sets: IdentityHeaders(spec), Removes: removedCredentials(&a)}
+	a := valueOrZero(spec.Authentication)
+	out := &record.GuardHeaders{Sets: IdentityHeaders(spec), Removes: removedCredentialHeaders(&a)}
 	for _, name := range []string{"authorization", "cookie"} {
 		same := func(copied string) bool { return strings.EqualFold(copied, name) }
-		if slices.ContainsFunc(valueOf(a.Forward).ResponseHeaders, same) {
+		if slices.ContainsFunc(valueOrZero(a.Forward).ResponseHeaders, same) {
 			out.Sets = append(out.Sets, name)
 		}
 	}
@@ -27,7 +27,7 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 		}
 	}
 	matches := func(field string, m *v1alpha1.RequestMatch) {
-		for _, h := range valueOf(m).Headers {
+		for _, h := range valueOrZero(m).Headers {
 			read(field, h.Name)
 		}
 	}
@@ -39,18 +39,18 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	}
 	for _, l := range spec.RateLimits {
 		matches("rateLimits", l.Match)
-		if by := valueOf(l.By); by.Type == v1alpha1.ByHeader {
+		if by := valueOrZero(l.By); by.Type == v1alpha1.ByHeader {
 			read("rateLimits", by.Name)
 		}
 	}
-	for _, s := range valueOf(a.JWT).From {
+	for _, s := range valueOrZero(a.JWT).From {
 		read(headerplan.FieldToken, s.Header)
 	}
-	for _, s := range valueOf(a.APIKey).From {
+	for _, s := range valueOrZero(a.APIKey).From {
 		read(headerplan.FieldAPIKey, string(s.Header))
 	}
-	for _, name := range valueOf(a.Forward).RequestHeaders {
-		// The auth check itself removes the headers that it sets.
+	for _, name := range valueOrZero(a.Forward).RequestHeaders {
+		// Do not list a header that forward authentication also sets: the auth check itself removes the client's value.
 		if !slices.Contains(out.Sets, strings.ToLower(name)) {
 			read("authentication.forward.requestHeaders", name)
 		}
@@ -61,9 +61,10 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	return out
 }
 
-// removedCredentials returns the credential header that authentication removes. If there are several locations for
-// credentials, it returns only the first, because the other locations are removed only from requests that use them.
-func removedCredentials(a *v1alpha1.Authentication) []string {
+// removedCredentialHeaders returns the credential header that authentication removes from every request, as a list of
+// at most one name. If the policy accepts credentials in several locations, only the first counts, because the others
+// are removed only from requests that use them.
+func removedCredentialHeaders(a *v1alpha1.Authentication) []string {
 	name := ""
 	switch {
 	case a.Basic != nil && !a.Basic.ForwardCredentials:

@@ -13,24 +13,24 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// maxCheckTimeout limits the timeout of a health check. Envoy acknowledges no cluster until a new cluster has finished
+// maxHealthCheckTimeout limits the timeout of a health check. Envoy acknowledges no cluster until a new cluster has finished
 // its first round of checks, so a hanging endpoint delays the new backends of all tenants by this long. After 2 s
 // (xds.Config.GateTimeout), routes would be sent without their cluster, and fail.
-const maxCheckTimeout = 1500 * time.Millisecond
+const maxHealthCheckTimeout = 1500 * time.Millisecond
 
-func healthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileHealthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.HealthCheck
 	if in == nil {
 		return nil
 	}
-	f.describe("", in.Type)
+	f.addDescription("", in.Type)
 	// A new connection for each check tests that the endpoint accepts connections, and avoids its idle timeout.
 	check := &corev3.HealthCheck{ReuseConnection: wrapperspb.Bool(false), IntervalJitterPercent: 10}
 	switch in.Type {
 	case "HTTP":
-		check.HealthChecker = &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: httpCheck(in, f)}
+		check.HealthChecker = &corev3.HealthCheck_HttpHealthCheck_{HttpHealthCheck: httpHealthCheck(in, f)}
 	case "GRPC":
-		f.describe("service", cmp.Or(in.Service, "(all)"))
+		f.addDescription("service", cmp.Or(in.Service, "(all)"))
 		check.HealthChecker = &corev3.HealthCheck_GrpcHealthCheck_{
 			GrpcHealthCheck: &corev3.HealthCheck_GrpcHealthCheck{ServiceName: in.Service, Authority: in.Host}}
 	case "TCP":
@@ -41,27 +41,28 @@ func healthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Clus
 		f.fail("type %q is not supported: use HTTP, GRPC, TCP or None", in.Type)
 	}
 	if in.Host != "" {
-		f.describe("host", in.Host)
+		f.addDescription("host", in.Host)
 	}
 	check.Interval = durationpb.New(f.duration("interval", in.Interval, 5*time.Second, time.Second, time.Hour))
-	// With the default, the next check may come a minute after the first request.
+	// Until a cluster has had traffic, Envoy checks it only once a minute by default. The next check could then come up
+	// to a minute after the first request.
 	check.NoTrafficInterval = check.Interval
-	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond, maxCheckTimeout))
+	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond, maxHealthCheckTimeout))
 	check.UnhealthyThreshold = f.number("unhealthyThreshold", in.UnhealthyThreshold, 2, 1, 100)
 	check.HealthyThreshold = f.number("healthyThreshold", in.HealthyThreshold, 1, 1, 100)
 	return &clusterv3.Cluster{HealthChecks: []*corev3.HealthCheck{check}}
 }
 
-func httpCheck(in *v1alpha1.HealthCheck, f *fieldParser) *corev3.HealthCheck_HttpHealthCheck {
+func httpHealthCheck(in *v1alpha1.HealthCheck, f *fieldParser) *corev3.HealthCheck_HttpHealthCheck {
 	out := &corev3.HealthCheck_HttpHealthCheck{Path: cmp.Or(in.Path, "/"), Host: in.Host,
 		// A status that is not retriable would mark the endpoint unhealthy at once, regardless of the threshold.
 		RetriableStatuses: []*typev3.Int64Range{{Start: 100, End: 600}}}
-	f.describe("path", out.Path)
+	f.addDescription("path", out.Path)
 	if len(in.Statuses) == 0 {
 		out.ExpectedStatuses = []*typev3.Int64Range{{Start: 200, End: 400}} // same as the kubelet's probes
 		return out
 	}
-	f.describe("statuses", in.Statuses)
+	f.addDescription("statuses", in.Statuses)
 	for _, status := range in.Statuses {
 		if status < 200 || status > 599 {
 			f.fail("status %d is not valid: write 200 to 599", status)
@@ -72,7 +73,7 @@ func httpCheck(in *v1alpha1.HealthCheck, f *fieldParser) *corev3.HealthCheck_Htt
 	return out
 }
 
-func outlierDetection(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
+func compileOutlierDetection(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3.Cluster {
 	in := spec.OutlierDetection
 	if in == nil {
 		return nil
@@ -90,7 +91,8 @@ func outlierDetection(spec *v1alpha1.BackendSettings, f *fieldParser) *clusterv3
 		MaxEjectionPercent:   f.number("maxEjectedPercent", in.MaxEjectedPercent, 50, 1, 100),
 		AlwaysEjectOneHost:   wrapperspb.Bool(true),
 		EnforcingSuccessRate: wrapperspb.UInt32(0),
-		// An endpoint may well pass its health check while its requests fail.
+		// Do not end an ejection because a health check succeeds: an endpoint may pass the check while its requests
+		// fail.
 		SuccessfulActiveHealthCheckUnejectHost: wrapperspb.Bool(false),
 	}}
 }

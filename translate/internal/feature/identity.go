@@ -15,10 +15,10 @@ func IdentityHeaders(spec *v1alpha1.AccessPolicySpec) []string {
 	if spec.Mode == v1alpha1.ModeReport { // Report mode sets no headers.
 		return nil
 	}
-	a := valueOf(spec.Authentication)
-	names := append([]string{string(valueOf(a.Basic).UserHeader), string(valueOf(a.APIKey).ClientHeader)},
-		valueOf(a.Forward).ResponseHeaders...)
-	for _, h := range slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders) {
+	a := valueOrZero(spec.Authentication)
+	names := append([]string{string(valueOrZero(a.Basic).UserHeader), string(valueOrZero(a.APIKey).ClientHeader)},
+		valueOrZero(a.Forward).ResponseHeaders...)
+	for _, h := range slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders) {
 		names = append(names, h.Header)
 	}
 	return SelectIdentityHeaders(names)

@@ -26,14 +26,14 @@ func issuersOf(in *v1alpha1.JWT) []v1alpha1.Issuer {
 	return append([]v1alpha1.Issuer{{Issuer: in.Issuer, Audiences: in.Audiences, Keys: in.Keys}}, in.OtherIssuers...)
 }
 
-// providersOf returns a JWT provider for each issuer. Each provider starts as a copy of shared.
-func providersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
+// jwtProvidersOf returns a JWT provider for each issuer. Each provider starts as a copy of shared.
+func jwtProvidersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[string]*jwtv3.JwtProvider, error) {
 	first, all := proto.CloneOf(shared), issuersOf(in)
 	keys, err := setIssuer(g, first, all[0], "authorities")
 	if err != nil {
 		return nil, err
 	}
-	g.describe("authentication.jwt.keys", keys)
+	g.describeSetting("authentication.jwt.keys", keys)
 	out := map[string]*jwtv3.JwtProvider{"issuer": first}
 	for i, other := range in.OtherIssuers {
 		same := func(earlier v1alpha1.Issuer) bool { return earlier.Issuer == other.Issuer }
@@ -45,7 +45,7 @@ func providersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[str
 			return nil, fmt.Errorf("otherIssuers[%d]: %w", i, err)
 		}
 		out[fmt.Sprint("other", i)] = p
-		g.describe("authentication.jwt.otherIssuers", fmt.Sprintf("%s for %s, with the keys of %s", other.Issuer,
+		g.describeSetting("authentication.jwt.otherIssuers", fmt.Sprintf("%s for %s, with the keys of %s", other.Issuer,
 			cmp.Or(strings.Join(other.Audiences, ", "), "any audience"), keys))
 	}
 	return out, nil
@@ -71,7 +71,7 @@ func setLocalKeys(g *Guard, p *jwtv3.JwtProvider, ref v1alpha1.KeyRef) (text str
 	}
 	keys, err := jwks.Parse(data)
 	if err != nil {
-		return "", invalidData("keys.configMapRef: ConfigMap %s %v", ref.Name, err)
+		return "", invalidDataError("keys.configMapRef: ConfigMap %s %v", ref.Name, err)
 	}
 	p.JwksSourceSpecifier = &jwtv3.JwtProvider_LocalJwks{LocalJwks: &corev3.DataSource{
 		Specifier: &corev3.DataSource_InlineString{InlineString: string(keys)}}}
@@ -81,10 +81,10 @@ func setLocalKeys(g *Guard, p *jwtv3.JwtProvider, ref v1alpha1.KeyRef) (text str
 // Envoy forgets remote keys whenever routes change, and fetches them once for each route, worker and waiting request.
 // So Envoy fetches the keys from the agent, which caches them.
 const (
-	keysTimeout   = 5 * time.Second
-	keysCacheTime = time.Second
-	// legacyKeysCacheTime applies below the format level format.AccessRules.
-	legacyKeysCacheTime = 10 * time.Second
+	jwksFetchTimeout = 5 * time.Second
+	jwksCacheTime    = time.Second
+	// legacyJWKSCacheTime applies below the format level format.AccessRules.
+	legacyJWKSCacheTime = 10 * time.Second
 )
 
 func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys, part string) (text string, _ error) {
@@ -97,15 +97,15 @@ func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys, part string
 		return "", err
 	}
 	if authorities != nil {
-		query.Set("ca", g.Seal(part, authorities))
+		query.Set("ca", g.AddSealedSecret(part, authorities))
 	}
-	lifetime := keysCacheTime
+	lifetime := jwksCacheTime
 	if !g.Allows(format.AccessRules) {
-		lifetime = legacyKeysCacheTime
+		lifetime = legacyJWKSCacheTime
 	}
 	p.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
 		HttpUri: &corev3.HttpUri{Uri: "http://agent" + login.KeysPath + "?" + query.Encode(),
-			Timeout:          durationpb.New(keysTimeout),
+			Timeout:          durationpb.New(jwksFetchTimeout),
 			HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: envoy.AgentCluster}},
 		CacheDuration: durationpb.New(lifetime)}}
 	return in.URL, nil

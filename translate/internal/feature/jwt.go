@@ -15,9 +15,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// addJWT answers 401 to requests without a valid token. It stores the claims of valid tokens in dynamic metadata.
-func addJWT(g *Guard) (err error) {
-	in := valueOf(g.Spec.Authentication).JWT
+// addJWTAuth answers 401 to requests without a valid token. It stores the claims of valid tokens in dynamic metadata.
+func addJWTAuth(g *Guard) (err error) {
+	in := valueOrZero(g.Spec.Authentication).JWT
 	if in == nil {
 		return nil
 	}
@@ -25,12 +25,12 @@ func addJWT(g *Guard) (err error) {
 		Forward: forwardsToken(in), PayloadInMetadata: g.payloadKey(),
 		JwtCacheConfig: &jwtv3.JwtCacheConfig{}}
 	isScope := func(name string) bool { return slices.Contains(login.ScopeClaims, name) }
-	if slices.ContainsFunc(comparedClaims(g.Spec), isScope) {
+	if slices.ContainsFunc(matchedClaimNames(g.Spec), isScope) {
 		shared.NormalizePayloadInMetadata = &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: login.ScopeClaims}
 	}
-	g.describe("authentication.jwt.issuer", in.Issuer)
+	g.describeSetting("authentication.jwt.issuer", in.Issuer)
 	if len(in.Audiences) > 0 {
-		g.describe("authentication.jwt.audiences", strings.Join(in.Audiences, ", "))
+		g.describeSetting("authentication.jwt.audiences", strings.Join(in.Audiences, ", "))
 	}
 	setTokenSources(shared, tokenSources(in))
 	if g.Allows(format.AccessRules) {
@@ -40,7 +40,7 @@ func addJWT(g *Guard) (err error) {
 		return err
 	}
 	describeClaimHeaders(g, "authentication.jwt.claimHeaders", in.ClaimHeaders)
-	providers, err := providersOf(g, in, shared)
+	providers, err := jwtProvidersOf(g, in, shared)
 	if err != nil {
 		return err
 	}
@@ -53,10 +53,10 @@ func addJWT(g *Guard) (err error) {
 	return nil
 }
 
-// addJWTCorrections adds filters after the stage of addJWT. They compensate for two inexact behaviours of Envoy's JWT
+// addJWTCorrections adds filters after the stage of addJWTAuth. They compensate for two inexact behaviours of Envoy's JWT
 // filter: it compares audiences loosely, and it rounds large numbers in claims.
 func addJWTCorrections(g *Guard) error {
-	in := valueOf(g.Spec.Authentication).JWT
+	in := valueOrZero(g.Spec.Authentication).JWT
 	if in == nil || !g.Allows(format.AccessRules) {
 		return nil
 	}
@@ -68,10 +68,10 @@ func addJWTCorrections(g *Guard) error {
 		}
 	}
 	if len(all) > 0 {
-		g.requireAll("audiences", g.auth.onlyFor(allOf(all...), authJWT))
+		g.requireAll("audiences", g.auth.requireForMethods(allOf(all...), authJWT))
 	}
-	headers, _ := claimsToHeaders(in.ClaimHeaders, nil) // addJWT reports the error
-	dropRoundedClaims(g, headers)
+	headers, _ := claimsToHeaders(in.ClaimHeaders, nil) // addJWTAuth reports the error
+	removeRoundedClaimHeaders(g, headers)
 	return nil
 }
 
@@ -104,7 +104,7 @@ func jwtFilters(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Messa
 	for _, value := range g.auth.flagValues(authJWT) {
 		filter.FilterStateRules.Requires[value] = required
 	}
-	return []proto.Message{g.auth.flag.toFilterState(), filter}
+	return []proto.Message{g.auth.flag.copyToFilterStateFilter(), filter}
 }
 
 // tokenSources returns the locations of a token. It always returns at least one, because Envoy's default locations

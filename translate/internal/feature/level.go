@@ -8,13 +8,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// checkLevel rejects fields that need the format level format.AccessRules until the group has reached it, because older
+// checkFormatLevel rejects fields that need the format level format.AccessRules until the group has reached it, because older
 // replicas would ignore them.
-func checkLevel(g *Guard) error {
+func checkFormatLevel(g *Guard) error {
 	if g.Allows(format.AccessRules) {
 		return nil
 	}
-	jwt := valueOf(valueOf(g.Spec.Authentication).JWT)
+	jwt := valueOrZero(valueOrZero(g.Spec.Authentication).JWT)
 	selective := func(l v1alpha1.RateLimit) bool { return l.Match != nil }
 	for _, field := range []struct {
 		name string
@@ -26,7 +26,7 @@ func checkLevel(g *Guard) error {
 		{"skipAuthentication", len(g.Spec.SkipAuthentication) > 0},
 		{"authentication.jwt.otherIssuers", len(jwt.OtherIssuers) > 0},
 		{"authentication.jwt.optional", jwt.Optional},
-		{"authentication.oidc.clientIDRef", valueOf(valueOf(g.Spec.Authentication).OIDC).ClientIDRef != nil},
+		{"authentication.oidc.clientIDRef", valueOrZero(valueOrZero(g.Spec.Authentication).OIDC).ClientIDRef != nil},
 		{"rateLimits.match", slices.ContainsFunc(g.Spec.RateLimits, selective)},
 	} {
 		if field.set {

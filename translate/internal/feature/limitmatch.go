@@ -10,14 +10,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
-// One call to the limiter covers several limits. Each limit with a match has a flag that holds the request's cost.
+// One call to the limiter covers several rate limits, each of which may apply to different requests. So each limit with
+// a match has a requestFlag, whose value is the number of tokens that the request costs under that limit.
 
 // unmatchedCost is the cost of a request that a limit does not match. Envoy skips a limit whose cost is not a number,
-// whereas it would deny a request that costs 0. The value sorts before all numbers.
+// whereas it would deny a request that costs 0. The value sorts before all numbers, so requestFlag.setterFilter tries
+// its condition first.
 const unmatchedCost = "-"
 
 // setMatch restricts a limit to the requests that satisfy a match.
-func (l *limit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
+func (l *rateLimit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
 	when, text, err := g.compileMatch(in, broadMatch)
 	setByLogin := func(h v1alpha1.HeaderMatch) bool { return authSetsHeader(g.Spec.Authentication, h.Name) }
 	l.match, l.condition, l.description = in, when, l.description+frozen.LimitFor+text
@@ -25,34 +27,34 @@ func (l *limit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
 	return err
 }
 
-func (l limit) flag() requestFlag { return newFlag(l.id) }
+func (l rateLimit) costFlag() requestFlag { return newFlag(l.id) }
 
 // costFormat returns the Envoy format string that expands to the number of tokens that a request costs.
-func (l limit) costFormat() string {
+func (l rateLimit) costFormat() string {
 	if l.condition == nil {
 		return strconv.Itoa(l.cost())
 	}
-	return l.flag().format()
+	return l.costFlag().formatString()
 }
 
 // limitMatchers returns, for each limit, a matcher for the requests that the limit counts. It returns nil if any limit
 // counts all requests.
-func limitMatchers(limits []limit) (each []*matcherv3.MetadataMatcher) {
+func limitMatchers(limits []rateLimit) (each []*matcherv3.MetadataMatcher) {
 	for _, l := range limits {
 		if l.condition == nil {
 			return nil
 		}
-		each = append(each, l.flag().matcher(strconv.Itoa(l.cost())))
+		each = append(each, l.costFlag().matcher(strconv.Itoa(l.cost())))
 	}
 	return each
 }
 
-// setLimitFlags adds the filters that set the cost flags of the limits. It returns the condition that at least one
+// addCostFlagFilters adds the filters that set the cost flags of the limits. It returns the condition that at least one
 // limit counts a request, or nil if some limit counts all requests.
-func setLimitFlags(g *Guard, limits []limit) condition {
+func addCostFlagFilters(g *Guard, limits []rateLimit) condition {
 	for _, l := range limits {
 		if l.condition != nil {
-			g.addFilters(g.userFlagFilter(l.flag(),
+			g.addFilters(g.flagSetterForUserConditions(l.costFlag(),
 				map[string]condition{unmatchedCost: not(l.condition), strconv.Itoa(l.cost()): always()}))
 		}
 	}

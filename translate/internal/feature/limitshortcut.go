@@ -12,9 +12,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// addLimitFastPath adds the Lua fast path for a call to the limiter. The fast path has its own buckets, and calls the
-// limiter only to deny a request. counted is the result of setLimitFlags.
-func addLimitFastPath(g *Guard, limits []limit, ask *authzv3.ExtAuthz, counted condition) {
+// addLimitFastPath adds a Lua filter that usually makes the ext_authz call to the limiter unnecessary. The script keeps
+// its own token buckets, and the limiter is called only to produce the response for a denied request. counted is the
+// condition that any of the limits applies to a request, or nil if one always applies.
+func addLimitFastPath(g *Guard, limits []rateLimit, ask *authzv3.ExtAuthz, counted condition) {
 	keys := &setstatev3.Config{}
 	var each []string
 	for i, class := range resource.BucketClasses() {
@@ -35,20 +36,20 @@ func addLimitFastPath(g *Guard, limits []limit, ask *authzv3.ExtAuthz, counted c
 }
 
 // fastPathSettings returns the Lua fast path's settings for a limit. rank is the position of the limit's class in
-// resource.BucketClasses. For a per-client limit, it also adds the bucket key to the filter keys, so that the fast path
-// and the limiter name buckets with the same format string.
-func (l limit) fastPathSettings(rank int, keys *setstatev3.Config) string {
+// resource.BucketClasses. For a per-client limit, it also makes the given set_filter_state filter store the name of the
+// request's bucket. That way the fast path and the limiter name buckets with the same format string.
+func (l rateLimit) fastPathSettings(rank int, keys *setstatev3.Config) string {
 	out := fmt.Sprintf("id=%s class=%s rank=%d requests=%d seconds=%.0f", l.id, l.class, rank, l.requests,
 		l.class.Length.Seconds())
 	if l.clientFormat != "" {
-		key := filterState(l.id, l.keyFormat())
+		key := filterState(l.id, l.bucketKeyFormat())
 		key.GetFormatString().OmitEmptyValues = true // Envoy also omits empty values when it formats a header.
 		out, keys.OnRequestHeaders = out+" keyed=true", append(keys.OnRequestHeaders, key)
 	}
 	if l.condition != nil {
-		out += " flag=" + l.flag().key()
+		out += " flag=" + l.costFlag().metadataKey()
 	}
-	if l.global && l.hashed {
+	if l.global && l.keyIsHashed {
 		out += " global=true"
 	}
 	return out

@@ -36,10 +36,11 @@ const (
 
 // authSelector describes how a policy chooses the authentication method for a request.
 type authSelector struct {
-	flag     requestFlag          // holds the chosen method, prefixed with the number of the choice
-	choices  map[string]condition // by flag value; nil if all requests use the same method
-	current  authMethod           // the method whose filters are being added
-	mayPause bool                 // some method's filter may pause a request
+	// its value is the chosen method, prefixed with the index of the choice, as in "0-jwt"
+	flag          requestFlag
+	choices       map[string]condition // the condition for each flag value; nil if all requests use the same method
+	currentMethod authMethod           // the method whose filters are being added
+	mayPause      bool                 // some method's filter may pause a request
 }
 
 func (w *authSelector) addChoice(to authMethod, when condition) {
@@ -54,30 +55,30 @@ func (w *authSelector) flagValues(of ...authMethod) []string {
 	})
 }
 
-// onlyFor returns a condition that requires c of requests that use one of the given methods, and is true for all other
-// requests.
-func (w *authSelector) onlyFor(c condition, of ...authMethod) condition {
+// requireForMethods returns a condition that equals c for requests that use one of the given authentication methods,
+// and is true for all other requests.
+func (w *authSelector) requireForMethods(c condition, of ...authMethod) condition {
 	if w.choices == nil {
 		return c
 	}
 	return anyOf(c, not(w.flag.hasValue(w.flagValues(of...)...)))
 }
 
-// usesCurrent returns the condition that a request uses the method whose filters are being added, or nil if all
+// usesCurrentMethod returns the condition that a request uses the method whose filters are being added, or nil if all
 // requests use that method.
-func (w *authSelector) usesCurrent() condition {
+func (w *authSelector) usesCurrentMethod() condition {
 	if w.choices == nil {
 		return nil
 	}
-	return w.flag.hasValue(w.flagValues(w.current)...)
+	return w.flag.hasValue(w.flagValues(w.currentMethod)...)
 }
 
-// limitToCurrent disables the ext_authz filters for requests that use another method than the current one. It skips
-// filters that already have a condition.
-func (w *authSelector) limitToCurrent(filters []proto.Message) {
+// restrictToCurrentMethod makes the given ext_authz filters run only for requests that use the authentication method
+// w.current. It does not change filters that already have a condition.
+func (w *authSelector) restrictToCurrentMethod(filters []proto.Message) {
 	for _, f := range filters {
 		if ask, ok := f.(*authzv3.ExtAuthz); ok && ask.FilterEnabledMetadata == nil {
-			ask.FilterEnabledMetadata = w.flag.matcher(w.flagValues(w.current)...)
+			ask.FilterEnabledMetadata = w.flag.matcher(w.flagValues(w.currentMethod)...)
 		}
 	}
 	w.mayPause = true
@@ -86,8 +87,8 @@ func (w *authSelector) limitToCurrent(filters []proto.Message) {
 // forAuthMethod wraps add so that the filters it adds belong to one authentication method.
 func forAuthMethod(w authMethod, add func(*Guard) error) func(*Guard) error {
 	return func(g *Guard) error {
-		g.auth.current = w
-		defer func() { g.auth.current = "" }()
+		g.auth.currentMethod = w
+		defer func() { g.auth.currentMethod = "" }()
 		return add(g)
 	}
 }
@@ -95,7 +96,7 @@ func forAuthMethod(w authMethod, add func(*Guard) error) func(*Guard) error {
 // authMethodsOf returns the authentication methods of a policy. The first method handles requests without credentials,
 // and asks the client for them.
 func authMethodsOf(spec *v1alpha1.AccessPolicySpec) []authMethod {
-	a := valueOf(spec.Authentication)
+	a := valueOrZero(spec.Authentication)
 	has := map[authMethod]bool{authOIDC: a.OIDC != nil, authForward: a.Forward != nil, authBasic: a.Basic != nil,
 		authJWT: a.JWT != nil, authAPIKey: a.APIKey != nil}
 	return slices.DeleteFunc([]authMethod{authOIDC, authForward, authBasic, authJWT, authAPIKey},
@@ -103,7 +104,7 @@ func authMethodsOf(spec *v1alpha1.AccessPolicySpec) []authMethod {
 }
 
 func checkAuthMethods(spec *v1alpha1.AccessPolicySpec) error {
-	a, logins, either := valueOf(spec.Authentication), len(authMethodsOf(spec)), spec.Satisfy == v1alpha1.SatisfyAny
+	a, logins, either := valueOrZero(spec.Authentication), len(authMethodsOf(spec)), spec.Satisfy == v1alpha1.SatisfyAny
 	switch {
 	case !either && spec.Satisfy != "" && spec.Satisfy != v1alpha1.SatisfyAll:
 		return fmt.Errorf("satisfy is %q: write All or Any", spec.Satisfy)
@@ -114,7 +115,7 @@ func checkAuthMethods(spec *v1alpha1.AccessPolicySpec) error {
 			"its own")
 	case a.OIDC != nil && a.Forward != nil:
 		return errors.New("oidc and forward would both take the requests without credentials: keep one")
-	case logins > 1 && valueOf(a.JWT).Optional:
+	case logins > 1 && valueOrZero(a.JWT).Optional:
 		return errors.New("with jwt.optional, no client needs the other authentication method: remove one of the two")
 	}
 	return nil
@@ -126,7 +127,7 @@ func chooseAuthMethod(g *Guard) error {
 	if err := checkAuthMethods(g.Spec); err != nil {
 		return err
 	}
-	anonymous, err := anonymousConditions(g)
+	anonymous, err := skipAuthConditions(g)
 	logins := authMethodsOf(g.Spec)
 	if err != nil || len(anonymous) == 0 && len(logins) < 2 {
 		return err
@@ -142,18 +143,19 @@ func chooseAuthMethod(g *Guard) error {
 		w.addChoice(authNone, anyOf(anonymous...))
 		g.Anonymous = g.marshalCondition(anyOf(anonymous...))
 	}
-	// JWT comes first, because backends receive the token by default and may trust it.
+	// If a request has several kinds of credentials, check its JWT: backends receive the token by default and may trust
+	// it.
 	for _, to := range []authMethod{authJWT, authBasic, authAPIKey} {
 		switch {
 		case len(logins) < 2 || !slices.Contains(logins, to):
 		case to == authJWT:
-			w.addChoice(to, selectsJWT(g))
+			w.addChoice(to, selectsJWTCondition(g))
 		default:
 			w.addChoice(to, hasCredentials(a, to))
 		}
 	}
 	w.addChoice(logins[0], always())
-	g.addFilters(g.userFlagFilter(w.flag, w.choices))
+	g.addFilters(g.flagSetterForUserConditions(w.flag, w.choices))
 	if g.ReportOnly {
 		return nil
 	}
@@ -161,8 +163,8 @@ func chooseAuthMethod(g *Guard) error {
 	return removeIdentityHeaders(g)
 }
 
-// anonymousConditions returns the conditions under which a request needs no authentication. Any one of them suffices.
-func anonymousConditions(g *Guard) (each []condition, _ error) {
+// skipAuthConditions returns the conditions under which a request needs no authentication. Any one of them suffices.
+func skipAuthConditions(g *Guard) (each []condition, _ error) {
 	for i, in := range g.Spec.SkipAuthentication {
 		if len(in.Claims) > 0 {
 			return nil, fmt.Errorf("skipAuthentication[%d]: only authentication yields claims: remove the claims", i)
@@ -172,37 +174,37 @@ func anonymousConditions(g *Guard) (each []condition, _ error) {
 			return nil, fmt.Errorf("skipAuthentication[%d]: %w", i, err)
 		}
 		each, g.Exceptions = append(each, c), append(g.Exceptions, g.newAccessRule(true, c, &in, text))
-		g.describe("skipAuthentication", text)
+		g.describeSetting("skipAuthentication", text)
 	}
-	if a := g.Spec.Authentication; valueOf(valueOf(a).JWT).Optional {
+	if a := g.Spec.Authentication; valueOrZero(valueOrZero(a).JWT).Optional {
 		each = append(each, not(hasCredentials(a, authJWT)))
-		g.describe("authentication.jwt.optional", "true")
+		g.describeSetting("authentication.jwt.optional", "true")
 	}
 	if g.Spec.Satisfy == v1alpha1.SatisfyAny {
 		var texts []string
 		for _, to := range authMethodsOf(g.Spec) {
 			texts = append(texts, string(to))
 		}
-		written := valueOf(g.Spec.Addresses).Allow
-		if allowed, _ := parseRanges("allow", written); len(allowed) > 0 { // addAddresses reports the error
+		written := valueOrZero(g.Spec.Addresses).Allow
+		if allowed, _ := parseAddressRanges("allow", written); len(allowed) > 0 { // addAddresses reports the error
 			each = append(each, clientInRanges(allowed))
 		}
-		g.describe("satisfy", "any of "+strings.Join(append(texts, written...), ", "))
+		g.describeSetting("satisfy", "any of "+strings.Join(append(texts, written...), ", "))
 	}
 	return each, nil
 }
 
-// removeIdentityHeaders removes the headers that any of the authentication methods sets. A method that does not run for
-// a request cannot overwrite the client's values.
+// removeIdentityHeaders adds a filter that removes the headers that any of the authentication methods sets. Only one
+// method runs for a request, so a client could otherwise forge the headers of the other methods.
 func removeIdentityHeaders(g *Guard) error {
 	a := g.Spec.Authentication
-	for _, h := range slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders) {
+	for _, h := range slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders) {
 		if strings.EqualFold(h.Header, "authorization") {
 			return errors.New("claimHeaders: a request that uses another authentication method could forge " +
 				"Authorization: choose a header like X-User")
 		}
 	}
-	removals := mutationFilter(removeHeader(login.ClaimsHeader))
+	removals := requestMutationFilter(removeHeader(login.ClaimsHeader))
 	for _, name := range IdentityHeaders(g.Spec) {
 		removals.Mutations.RequestMutations = append(removals.Mutations.RequestMutations, removeHeader(name))
 	}
@@ -220,9 +222,11 @@ func uniqueAuthFlag(g *Guard) requestFlag {
 	return newFlag("way-" + hex.EncodeToString(sum[:16]))
 }
 
-// endAuthStage ends the stage that the authentication methods share. A policy with OIDC may target both a Gateway and
-// one of its routes, and so run twice. A request whose method is already chosen then skips the stage, which would
-// otherwise remove the identity headers and find no credentials.
+// endAuthStage ends the stage that the authentication methods share.
+//
+// A policy with OIDC may target both a Gateway and one of its routes, and so run twice for one request. The second run
+// skips this stage, which it detects by the flag that the first run has set. Otherwise it would remove the identity
+// headers from the first run, and then find no credentials.
 func endAuthStage(g *Guard) error {
 	switch {
 	case g.auth.mayPause && g.Spec.Authentication.OIDC != nil:

@@ -34,7 +34,7 @@ func (g *Guard) compileMatch(in *v1alpha1.RequestMatch, r matchMode) (condition,
 	}
 	paths, badPath := r.pathConditions(in.Paths)
 	headers, badHeader := r.headerConditions(in.Headers)
-	addresses, badAddress := parseRanges("addresses", in.Addresses)
+	addresses, badAddress := parseAddressRanges("addresses", in.Addresses)
 	claims, badClaim := g.claimConditions(in.Claims, r)
 	for _, err := range []error{badPath, badHeader, badAddress, badClaim} {
 		if err != nil {
@@ -105,7 +105,8 @@ func (r matchMode) headerEquals(name string, values []string) condition {
 	if len(values) == 0 {
 		return hasHeader(name)
 	}
-	// Repeated headers are equivalent to a comma-separated list, and a backend may read any of its elements.
+	// A repeated header is equivalent to one comma-separated list, and a backend may read any element of the list. So a
+	// broad match holds if any element equals one of the values.
 	if r == broadMatch {
 		return headerMatchesAny(name, `(?i)(?:\C*,)?[ \t]*`, values, `[ \t]*(?:,\C*)?`)
 	}
@@ -116,8 +117,9 @@ func (r matchMode) headerEquals(name string, values []string) condition {
 	return anyOf(each...)
 }
 
-// headerMatchesAny returns the condition that a header consists of the expression before, one of the texts, and the
-// expression after. It starts a new regular expression after each KiB of texts, so that RE2 can cache the automaton.
+// headerMatchesAny returns the condition that a header's value is one of the literal texts, enclosed by matches of the
+// regular expressions in the parameters before and after. It starts a new regular expression after each KiB of texts,
+// to keep each automaton small enough for RE2's cache.
 func headerMatchesAny(name, before string, texts []string, after string) condition {
 	var each []condition
 	var quoted []string

@@ -17,9 +17,9 @@ import (
 const (
 	separatorExpr = `(?:/|%2f|%5c)`
 	semicolonExpr = `(?:;|%3b)`
-	// paddingExpr matches the text that some backends ignore after a segment: extra slashes, dots, white space and path
+	// ignoredSegmentSuffixExpr matches the text that some backends ignore after a segment: extra slashes, dots, white space and path
 	// parameters.
-	paddingExpr = `(?:[/.]|%2f|%5c|%[01].|%20|` + semicolonExpr + `[^/]*)*`
+	ignoredSegmentSuffixExpr = `(?:[/.]|%2f|%5c|%[01].|%20|` + semicolonExpr + `[^/]*)*`
 	// traversalExpr matches a path with a ".." segment that Envoy has not resolved. Such a path may lead anywhere.
 	traversalExpr = `(?i)\C*` + separatorExpr + `\.\.(?:(?:` + separatorExpr + `|` + semicolonExpr + `|%[01].|%20)\C*)?`
 )
@@ -39,7 +39,7 @@ func (r matchMode) pathConditions(in []v1alpha1.PathMatch) ([]condition, error) 
 			unnormalizedPattern.MatchString(path):
 			return nil, fmt.Errorf("paths[%d]: no request has the path %q: write it like /admin/users", i, path)
 		case r == broadMatch:
-			wide = appendAlternative(wide, pathSpellings(path, p.Prefix != ""))
+			wide = appendAlternative(wide, equivalentPathsExpr(path, p.Prefix != ""))
 		case p.Exact != "":
 			each = append(each, pathMatches(exactMatcher(path)))
 		default:
@@ -70,22 +70,22 @@ func appendAlternative(all []string, expression string) []string {
 	return append(all, expression)
 }
 
-// pathSpellings returns an expression for all paths that a backend may treat as equal to path. If below is set, the
-// expression also matches subpaths.
-func pathSpellings(path string, below bool) string {
+// equivalentPathsExpr returns a regular expression for all paths that a backend may treat as equal to path. If the
+// parameter below is true, the expression also matches subpaths.
+func equivalentPathsExpr(path string, below bool) string {
 	var b strings.Builder
 	b.WriteString("(?i)")
 	for _, c := range strings.TrimSuffix(path, "/") {
 		switch {
 		case c == '/':
-			b.WriteString(paddingExpr + separatorExpr)
+			b.WriteString(ignoredSegmentSuffixExpr + separatorExpr)
 		case strings.ContainsRune("!$&'()+,=:@", c): // Envoy does not decode these characters.
 			fmt.Fprintf(&b, "(?:%s|%%%02x)", regexp.QuoteMeta(string(c)), c)
 		default:
 			b.WriteString(regexp.QuoteMeta(string(c)))
 		}
 	}
-	b.WriteString(paddingExpr)
+	b.WriteString(ignoredSegmentSuffixExpr)
 	if below {
 		b.WriteString(`(?:` + separatorExpr + `\C*)?`)
 	}

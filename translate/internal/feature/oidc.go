@@ -18,9 +18,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// addOIDC makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with addJWT.
+// addOIDCAuth makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with addJWT.
 // Envoy's own OAuth2 filter is not used, because it does not support discovery.
-func addOIDC(g *Guard) error {
+func addOIDCAuth(g *Guard) error {
 	if g.Spec.Authentication == nil || g.Spec.Authentication.OIDC == nil {
 		return nil
 	}
@@ -44,22 +44,23 @@ func addOIDC(g *Guard) error {
 	if err != nil {
 		return err
 	}
-	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.Seal("oidc", client), Settings: text},
+	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.AddSealedSecret("oidc", client), Settings: text},
 		headers...)
 	if err != nil {
 		return err
 	}
-	ask.MetadataContextNamespaces = []string{login.PayloadNamespace} // The same policy may run twice for a request.
+	// The same policy may run twice for a request, so pass the agent any claims that the first run has stored.
+	ask.MetadataContextNamespaces = []string{login.PayloadNamespace}
 	g.addPausingFilters(ask)
 	g.Paths = append(g.Paths, settings.CallbackPath, settings.LogoutPath)
 	describeOIDC(g, in, settings)
 	return nil
 }
 
-// addSessionClaims moves the claims of an OIDC session into dynamic metadata. It runs after the stage of addOIDC.
+// addSessionClaims moves the claims of an OIDC session into dynamic metadata. It runs after the stage of addOIDCAuth.
 func addSessionClaims(g *Guard) error {
-	if valueOf(g.Spec.Authentication).OIDC != nil {
-		g.addFilters(claimsToMetadata(g.payloadKey()))
+	if valueOrZero(g.Spec.Authentication).OIDC != nil {
+		g.addFilters(claimsToMetadataFilter(g.payloadKey()))
 	}
 	return nil
 }
@@ -97,16 +98,16 @@ func oidcSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
 		scopes = append([]string{"openid"}, in.Scopes...)
 	}
 	out.Session = login.Contents{Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
-		Claims: sessionClaims(g, paths), Denying: denyingClaims(g.Spec), AccessToken: in.ForwardAccessToken}
+		Claims: sessionClaimPaths(g, paths), Denying: restrictingClaimPaths(g.Spec), AccessToken: in.ForwardAccessToken}
 	return out, err
 }
 
-// denyingClaims returns the paths of the claims that Deny rules and rate limits match on. A request without such a
-// claim would escape the rule or limit.
-func denyingClaims(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
+// restrictingClaimPaths returns the paths of the claims that Deny rules and rate limits match on. If a session lost
+// such a claim, its user would escape the rule or limit.
+func restrictingClaimPaths(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
 	denying := &v1alpha1.AccessPolicySpec{Rules: denyingRules(spec), RateLimits: spec.RateLimits}
-	for _, name := range comparedClaims(denying) {
-		if path, err := splitClaim(name); err == nil {
+	for _, name := range matchedClaimNames(denying) {
+		if path, err := parseClaimPath(name); err == nil {
 			paths = append(paths, path)
 		}
 	}
@@ -114,17 +115,18 @@ func denyingClaims(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
 	return slices.CompactFunc(paths, slices.Equal)
 }
 
-// sessionClaims returns the claims that a session stores: the given paths, and the claims that the policy's other
-// fields read. The result is sorted, so that sessions are invalidated only if the set of claims changes.
-func sessionClaims(g *Guard, paths [][]string) [][]string {
-	names := append(comparedClaims(g.Spec), "sub")
+// sessionClaimPaths returns the key paths of the claims that an OIDC session stores: the given paths, sub, and the
+// claims that the policy's conditions and rate limits read. A change in this list invalidates existing sessions, so it
+// is sorted to depend only on the set of claims.
+func sessionClaimPaths(g *Guard, paths [][]string) [][]string {
+	names := append(matchedClaimNames(g.Spec), "sub")
 	for _, limit := range g.Spec.RateLimits {
 		if limit.By != nil && limit.By.Type == v1alpha1.ByClaim {
 			names = append(names, limit.By.Name)
 		}
 	}
 	for _, name := range names {
-		if path, err := splitClaim(name); err == nil { // The field that names the claim reports the error.
+		if path, err := parseClaimPath(name); err == nil { // The field that names the claim reports the error.
 			paths = append(paths, path)
 		}
 	}
@@ -146,14 +148,14 @@ func oidcClientJSON(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
 	}
 	client := login.Client{Issuer: in.Issuer, Secret: strings.TrimSpace(string(secret))}
 	if client.Secret == "" || len(client.Secret) > 4096 {
-		return nil, invalidData("secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
+		return nil, invalidDataError("secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
 			in.SecretRef.Name)
 	}
 	if client.ID, err = clientID(g, in); err != nil {
 		return nil, err
 	}
 	if in.ClientIDRef != nil && client.ID == client.Secret {
-		return nil, invalidData("clientIDRef and secretRef name the same value, which browsers would see: " +
+		return nil, invalidDataError("clientIDRef and secretRef name the same value, which browsers would see: " +
 			"correct their keys")
 	}
 	if client.Authorities, err = g.providerCAs("caConfigMapRef", in.CAConfigMapRef); err != nil {
@@ -163,9 +165,9 @@ func oidcClientJSON(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
 	return json.Marshal(client)
 }
 
-// cookieKey derives the key for a policy's session cookies. The key depends on the replicas' seal key, so that the
-// client secret alone is not enough to forge a session. It does not depend on the cluster, so that copies of the policy
-// in several clusters share their sessions.
+// cookieKey derives the key for a policy's session cookies. It depends on a secret that only the replicas have (through
+// g.MAC), so the OIDC client secret alone is not enough to forge a session. It does not depend on the member cluster,
+// so copies of the policy in several clusters share their sessions.
 func cookieKey(g *Guard, c login.Client) []byte {
 	key := sha256.New()
 	for i := range 4 { // each MAC has 64 bits
@@ -175,8 +177,8 @@ func cookieKey(g *Guard, c login.Client) []byte {
 	return key.Sum(nil)
 }
 
-// claimsToMetadata returns a filter that moves the claims header, which the agent sets, into dynamic metadata.
-func claimsToMetadata(key string) *tometadatav3.Config {
+// claimsToMetadataFilter returns a filter that moves the claims header, which the agent sets, into dynamic metadata.
+func claimsToMetadataFilter(key string) *tometadatav3.Config {
 	return &tometadatav3.Config{RequestRules: []*tometadatav3.Config_Rule{{Header: login.ClaimsHeader, Remove: true,
 		OnHeaderPresent: &tometadatav3.Config_KeyValuePair{MetadataNamespace: login.PayloadNamespace, Key: key,
 			Type: tometadatav3.Config_PROTOBUF_VALUE, Encode: tometadatav3.Config_BASE64}}}}
@@ -195,7 +197,7 @@ func clientID(g *Guard, in *v1alpha1.OIDC) (string, error) {
 	}
 	id := strings.TrimSpace(string(value))
 	if id == "" || len(id) > 256 {
-		return "", invalidData("clientIDRef: the value in Secret %s is empty or over 256 bytes: put the client's ID there",
+		return "", invalidDataError("clientIDRef: the value in Secret %s is empty or over 256 bytes: put the client's ID there",
 			in.ClientIDRef.Name)
 	}
 	return id, nil
@@ -203,21 +205,21 @@ func clientID(g *Guard, in *v1alpha1.OIDC) (string, error) {
 
 func describeOIDC(g *Guard, in *v1alpha1.OIDC, s login.Settings) {
 	const field = "authentication.oidc."
-	g.describe(field+"issuer", in.Issuer)
+	g.describeSetting(field+"issuer", in.Issuer)
 	if in.ClientIDRef != nil {
-		g.describe(field+"clientIDRef", "Secret "+in.ClientIDRef.Name)
+		g.describeSetting(field+"clientIDRef", "Secret "+in.ClientIDRef.Name)
 	} else {
-		g.describe(field+"clientID", in.ClientID)
+		g.describeSetting(field+"clientID", in.ClientID)
 	}
-	g.describe(field+"secretRef", "Secret "+in.SecretRef.Name)
-	g.describe(field+"scopes", strings.Join(s.Session.Scopes, ", "))
-	g.describe(field+"callbackPath", s.CallbackPath)
-	g.describe(field+"logoutPath", s.LogoutPath)
+	g.describeSetting(field+"secretRef", "Secret "+in.SecretRef.Name)
+	g.describeSetting(field+"scopes", strings.Join(s.Session.Scopes, ", "))
+	g.describeSetting(field+"callbackPath", s.CallbackPath)
+	g.describeSetting(field+"logoutPath", s.LogoutPath)
 	if in.SessionLifetime != "" {
-		g.describe(field+"sessionLifetime", string(in.SessionLifetime))
+		g.describeSetting(field+"sessionLifetime", string(in.SessionLifetime))
 	}
 	describeClaimHeaders(g, field+"claimHeaders", in.ClaimHeaders)
 	if in.ForwardAccessToken {
-		g.describe(field+"forwardAccessToken", "true")
+		g.describeSetting(field+"forwardAccessToken", "true")
 	}
 }

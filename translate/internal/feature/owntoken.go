@@ -12,29 +12,30 @@ import (
 // A web application may send its own bearer token together with an OIDC or forward-auth session. That token must not
 // select JWT authentication, which would reject it.
 
-// selectsJWT returns the condition under which a request uses JWT authentication in a policy with several methods. If
+// selectsJWTCondition returns the condition under which a request uses JWT authentication in a policy with several methods. If
 // the policy also has OIDC or forward authentication, a header counts only if its value looks like a JWT. If tokens are
 // not forwarded to backends, the JWT must also name one of the policy's issuers. If they are forwarded, every JWT
 // counts, because backends may trust any JWT in that header.
-func selectsJWT(g *Guard) condition {
+func selectsJWTCondition(g *Guard) condition {
 	a := g.Spec.Authentication
 	if a.OIDC == nil && a.Forward == nil || !g.Allows(format.Challenges) {
 		return hasCredentials(a, authJWT)
 	}
 	var each []condition
 	for _, s := range tokenSources(a.JWT) {
-		c := hasValueAt(s, true, lenientTokenExpr(a.JWT, s))
+		c := hasValueAt(s, true, misspelledTokenExpr(a.JWT, s))
 		if s.Header != "" && !forwardsToken(a.JWT) {
-			c = allOf(c, headerMatches(strings.ToLower(s.Header), regexMatcher(issuerExpr(a.JWT))))
+			c = allOf(c, headerMatches(strings.ToLower(s.Header), regexMatcher(encodedIssuerExpr(a.JWT))))
 		}
 		each = append(each, c)
 	}
 	return anyOf(each...)
 }
 
-// issuerExpr returns an expression that matches tokens whose payload contains the end of an issuer's name. It covers
-// the three byte offsets that base64 encodes differently, and issuers that escape slashes in JSON.
-func issuerExpr(in *v1alpha1.JWT) string {
+// encodedIssuerExpr returns a regular expression that matches a JWT whose base64-encoded payload contains the last
+// bytes of one of the policy's issuer names. Base64 encodes a text in three ways, depending on its offset, and the
+// expression covers all three. It also covers providers that escape slashes in JSON.
+func encodedIssuerExpr(in *v1alpha1.JWT) string {
 	const longest = 33
 	var each []string
 	for _, i := range issuersOf(in) {

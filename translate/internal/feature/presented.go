@@ -9,7 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// These expressions decide which values count as credentials when the name or prefix is not spelled as configured.
+// These regular expressions match the beginning of a credential. They recognize one even if the client has not spelled
+// the cookie name, parameter name or header prefix exactly as the policy does.
 const (
 	anyValueExpr = `[^;& \t]`
 	// jwtExpr matches a JWT up to the end of its payload, which must be long enough to hold a claim. It accepts padding
@@ -24,12 +25,12 @@ func hasCredentials(a *v1alpha1.Authentication, w authMethod) condition {
 	switch w {
 	case authJWT:
 		for _, s := range tokenSources(a.JWT) {
-			each = append(each, hasValueAt(s, readsKeyFrom(a.APIKey, s.Header), lenientTokenExpr(a.JWT, s)))
+			each = append(each, hasValueAt(s, readsAPIKeyFromHeader(a.APIKey, s.Header), misspelledTokenExpr(a.JWT, s)))
 		}
 	case authAPIKey:
-		for _, place := range keyLocations(a.APIKey) {
+		for _, place := range apiKeyLocations(a.APIKey) {
 			each = append(each,
-				hasValueAt(place, false, lenientExpr(a.APIKey.ForwardCredentials && place.Header == "", anyValueExpr)))
+				hasValueAt(place, false, misspelledCredentialExpr(a.APIKey.ForwardCredentials && place.Header == "", anyValueExpr)))
 		}
 	default:
 		return headerMatches("authorization", regexMatcher(`(?i)(?:\C*,[ \t]*)?basic[ \t]\C*`))
@@ -37,25 +38,27 @@ func hasCredentials(a *v1alpha1.Authentication, w authMethod) condition {
 	return anyOf(each...)
 }
 
-// lenientExpr returns expr, the expression for a misspelled credential, if credentials are forwarded to backends, which
-// might trust a misspelled one. Otherwise it returns "".
-func lenientExpr(forwarded bool, expr string) string {
+// misspelledCredentialExpr returns the regular expression that recognizes a credential under a misspelled name or
+// prefix, for hasValueAt. That is expr if credentials are forwarded, because a backend might accept the misspelling and
+// trust the value. Otherwise it is "", which ignores misspellings.
+func misspelledCredentialExpr(forwarded bool, expr string) string {
 	if !forwarded {
 		return ""
 	}
 	return expr
 }
 
-// lenientTokenExpr is like lenientExpr for one token location. A misspelled token in a cookie or query always counts,
-// because only a header may hold the application's own token instead.
-func lenientTokenExpr(in *v1alpha1.JWT, s v1alpha1.TokenSource) string {
-	return lenientExpr(forwardsToken(in) || s.Header == "", jwtExpr)
+// misspelledTokenExpr returns the regular expression that recognizes a JWT under a misspelled name or prefix at
+// location s, or "" to ignore misspellings. They are ignored only in a header whose token is not forwarded, because a
+// header may hold the application's own token instead.
+func misspelledTokenExpr(in *v1alpha1.JWT, s v1alpha1.TokenSource) string {
+	return misspelledCredentialExpr(forwardsToken(in) || s.Header == "", jwtExpr)
 }
 
 func forwardsToken(in *v1alpha1.JWT) bool { return in.ForwardToken == nil || *in.ForwardToken }
 
-// keyLocations returns the locations of an API key, converted to token sources.
-func keyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
+// apiKeyLocations returns the locations of an API key, converted to token sources.
+func apiKeyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
 	sources, _, _ := apiKeySources(in.From) // addAPIKey reports the error
 	for _, s := range sources {
 		place := v1alpha1.TokenSource{Header: s.Header, Cookie: s.Cookie, Query: s.Query}
@@ -67,34 +70,35 @@ func keyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
 	return out
 }
 
-// hasValueAt returns the condition that a request has a non-empty value at location s. If dotted is set, a header value
-// must also contain the two dots of a JWT. If odd is not empty, a value that begins with a match of odd also counts
-// under another spelling of the name, or without the prefix.
-func hasValueAt(s v1alpha1.TokenSource, dotted bool, odd string) condition {
+// hasValueAt returns the condition that a request has a non-empty value at location s. If dotted is true, a header
+// value must also contain the two dots of a JWT. The last parameter is an optional regular expression: a value that
+// begins with a match for it counts even if the cookie or parameter name is spelled differently, or the header lacks
+// its prefix.
+func hasValueAt(s v1alpha1.TokenSource, dotted bool, misspelledValueExpr string) condition {
 	header, expr, respelled := strings.ToLower(s.Header), `\C*`, `\C*`
 	switch {
 	case s.Cookie != "":
 		header, expr = "cookie", `(?:\C*;)?[ \t]*`+regexp.QuoteMeta(s.Cookie)+`[ \t]*=[ \t]*[^; \t]\C*`
-		respelled = `(?:\C*[;, \t])?` + nameSpellings(s.Cookie) + `[ \t]*=[ \t]*`
+		respelled = `(?:\C*[;, \t])?` + equivalentNamesExpr(s.Cookie) + `[ \t]*=[ \t]*`
 	case s.Query != "":
 		header, expr = ":path", `[^?]*\?(?:\C*&)?`+regexp.QuoteMeta(s.Query)+`=[^&]\C*`
-		respelled = `[^?]*\?(?:\C*[&;])?` + nameSpellings(s.Query) + `=`
+		respelled = `[^?]*\?(?:\C*[&;])?` + equivalentNamesExpr(s.Query) + `=`
 	case dotted:
 		expr = `\C*\.\C*\.\C*`
 	}
 	if s.Prefix != "" {
 		expr = `(?i)(?:\C*[ \t,;])?` + regexp.QuoteMeta(strings.TrimSpace(s.Prefix)) + expr
 	}
-	if odd != "" && (s.Header == "" || s.Prefix != "") {
-		expr += `|(?i)` + respelled + odd + `\C*`
+	if misspelledValueExpr != "" && (s.Header == "" || s.Prefix != "") {
+		expr += `|(?i)` + respelled + misspelledValueExpr + `\C*`
 	}
 	return headerMatches(header, regexMatcher(expr))
 }
 
-// nameSpellings returns an expression for all names that a backend may treat as the given cookie or parameter name. The
+// equivalentNamesExpr returns an expression for all names that a backend may treat as the given cookie or parameter name. The
 // caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and an
 // opening bracket into underscores.
-func nameSpellings(name string) string {
+func equivalentNamesExpr(name string) string {
 	var b strings.Builder
 	b.WriteString(`(?:\+|%20)*`)
 	for _, c := range []byte(strings.ToLower(name)) {
@@ -110,7 +114,7 @@ func nameSpellings(name string) string {
 	return b.String()
 }
 
-func readsKeyFrom(key *v1alpha1.APIKey, header string) bool {
+func readsAPIKeyFromHeader(key *v1alpha1.APIKey, header string) bool {
 	if key == nil {
 		return false
 	}

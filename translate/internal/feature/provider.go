@@ -39,7 +39,7 @@ func (g *Guard) providerCAs(field string, ref *v1alpha1.KeyRef) ([]byte, error) 
 		}
 	}
 	if out == nil {
-		return nil, invalidData("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
+		return nil, invalidDataError("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
 	}
 	return out, nil
 }

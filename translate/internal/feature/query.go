@@ -6,20 +6,22 @@ import (
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
 )
 
-// hideQuery keeps the query string out of the default access logs if it may carry credentials. It sets
-// x-envoy-original-path, which those logs prefer to the path. From format.UnloggedQueries on, assembly reads the
-// settings recorded here and makes the virtual host hide the query for all responses. The header is then needed only
-// for connections that are still draining, and for backends that read it.
-func hideQuery(g *Guard) error {
-	a, before := valueOf(g.Spec.Authentication), len(g.Settings)
-	for _, s := range valueOf(a.JWT).From {
+// hideQueryFromLogs keeps the query string out of the default access logs if it may carry credentials. It sets
+// x-envoy-original-path to the path without the query, and those logs prefer that header to the real path.
+//
+// From format level format.UnloggedQueries on, package assemble also reads the Settings recorded here, and makes the
+// virtual host hide the query for all responses. The header is then needed only for connections that are still
+// draining, and for backends that read it.
+func hideQueryFromLogs(g *Guard) error {
+	a, before := valueOrZero(g.Spec.Authentication), len(g.Settings)
+	for _, s := range valueOrZero(a.JWT).From {
 		if s.Query != "" {
-			g.describe("authentication.jwt.from.query", s.Query)
+			g.describeSetting("authentication.jwt.from.query", s.Query)
 		}
 	}
-	for _, s := range valueOf(a.APIKey).From {
+	for _, s := range valueOrZero(a.APIKey).From {
 		if s.Query != "" {
-			g.describe("authentication.apiKey.from.query", s.Query)
+			g.describeSetting("authentication.apiKey.from.query", s.Query)
 		}
 	}
 	if len(g.Settings) == before {

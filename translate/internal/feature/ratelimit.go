@@ -27,12 +27,15 @@ import (
 )
 
 const (
-	// maxRequests is the highest rate limit. It keeps the rounding error in a request's cost below 1%.
-	maxRequests = resource.LimiterTokens / 100
-	// maxKeyLength is how many bytes of a header or claim are used to tell clients apart. It keeps calls to the limiter
-	// within HTTP/2's limits. Exceeding them would close the connection that all clients share.
-	maxKeyLength = 8192
-	// limiterTimeout expires only if the Envoy worker thread itself is stalled.
+	// maxRequestsPerPeriod is the highest number of requests per period that a rate limit may allow. A request costs
+	// resource.LimiterTokens divided by that number, rounded down, and this bound keeps the rounding error below 1%.
+	maxRequestsPerPeriod = resource.LimiterTokens / 100
+	// maxClientKeyLength is how many bytes of a header or claim are used to tell clients apart. It keeps calls to the
+	// limiter within HTTP/2's header size limits. Exceeding those would close the connection to the limiter, which all
+	// clients' requests share.
+	maxClientKeyLength = 8192
+	// limiterTimeout is the timeout of a call to the limiter. The limiter runs inside Envoy, so it expires only if the
+	// worker thread itself is stalled.
 	limiterTimeout = 10 * time.Second
 )
 
@@ -42,16 +45,16 @@ var (
 	safeClaimName  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+\\-]+$`)
 )
 
-// limit is a validated rate limit.
-type limit struct {
+// rateLimit is a validated rate limit.
+type rateLimit struct {
 	// id is a hash of the limit's settings and of the policy's namespace and name. It does not depend on the limit's
 	// position in the list.
 	id           string
-	description  string // also orders the limits, so it uses only texts from package frozen
+	description  string // also a sort key, so it uses only texts from package frozen
 	requests     int
 	class        resource.BucketClass
 	clientFormat string // format string that expands to the client's identity
-	hashed       bool   // the key is replaced with its hash, because it may be long or confidential
+	keyIsHashed  bool   // the limiter hashes the bucket name, which may be long or confidential
 	needsAuth    bool   // the client is known only after authentication
 	global       bool
 	match        *v1alpha1.RequestMatch
@@ -59,32 +62,34 @@ type limit struct {
 }
 
 // cost returns the number of tokens that a request takes from the bucket.
-func (l limit) cost() int { return resource.LimiterTokens / l.requests }
+func (l rateLimit) cost() int { return resource.LimiterTokens / l.requests }
 
-// keyFormat returns the Envoy format string that expands to the name of a request's bucket. The name ends in ";"
+// bucketKeyFormat returns the Envoy format string that expands to the name of a request's bucket. The name ends in ";"
 // because a claim can end with a space, but a header value cannot.
-func (l limit) keyFormat() string { return l.id + ":" + l.clientFormat + ";" }
+func (l rateLimit) bucketKeyFormat() string { return l.id + ":" + l.clientFormat + ";" }
 
-// retryAfter returns how many seconds an empty bucket needs to refill enough for one request.
-func (l limit) retryAfter() int { return (int(l.class.Length.Seconds()) + l.requests - 1) / l.requests }
+// retryAfterSeconds returns how many seconds an empty bucket needs to refill enough for one request.
+func (l rateLimit) retryAfterSeconds() int {
+	return (int(l.class.Length.Seconds()) + l.requests - 1) / l.requests
+}
 
 // addPreAuthLimits adds the rate limits that do not depend on authentication. They run first, so that they also protect
 // the authentication step.
 func addPreAuthLimits(g *Guard) error {
-	all, err := limitsOf(g)
+	all, err := rateLimitsOf(g)
 	var texts []string
 	for _, l := range all {
 		texts = append(texts, l.description)
 	}
-	if slices.ContainsFunc(all, func(l limit) bool { return l.condition != nil }) {
+	if slices.ContainsFunc(all, func(l rateLimit) bool { return l.condition != nil }) {
 		for _, l := range all {
 			g.Limits = append(g.Limits, g.newAccessRule(false, l.condition, l.match, l.description))
 		}
 	}
 	if len(all) > 0 {
-		g.describe("rateLimits", strings.Join(texts, "; "))
+		g.describeSetting("rateLimits", strings.Join(texts, "; "))
 	}
-	all = slices.DeleteFunc(all, func(l limit) bool { return l.needsAuth })
+	all = slices.DeleteFunc(all, func(l rateLimit) bool { return l.needsAuth })
 	if len(all) > 0 {
 		addLimiterStage(g, all)
 	}
@@ -93,8 +98,8 @@ func addPreAuthLimits(g *Guard) error {
 
 // addPostAuthLimits adds the rate limits that depend on claims or on headers that authentication sets.
 func addPostAuthLimits(g *Guard) error {
-	all, err := limitsOf(g)
-	all = slices.DeleteFunc(all, func(l limit) bool { return !l.needsAuth })
+	all, err := rateLimitsOf(g)
+	all = slices.DeleteFunc(all, func(l rateLimit) bool { return !l.needsAuth })
 	if len(all) > 0 {
 		addLimiterStage(g, all)
 	}
@@ -102,12 +107,12 @@ func addPostAuthLimits(g *Guard) error {
 }
 
 // addLimiterStage adds the stage that counts a request against the given limits.
-func addLimiterStage(g *Guard, limits []limit) {
+func addLimiterStage(g *Guard, limits []rateLimit) {
 	ask := limiterFilter(limits)
 	if g.ReportOnly {
 		reportOverLimit(g, ask)
 	}
-	if counted := setLimitFlags(g, limits); g.allowsFastPath() {
+	if counted := addCostFlagFilters(g, limits); g.allowsFastPath() {
 		addLimitFastPath(g, limits, ask, counted)
 	} else {
 		g.enableOnlyIf(ask, counted)
@@ -115,8 +120,8 @@ func addLimiterStage(g *Guard, limits []limit) {
 	g.addPausingFilters(ask)
 }
 
-// limitsOf returns the distinct rate limits of a policy, sorted by their number of requests.
-func limitsOf(g *Guard) (out []limit, _ error) {
+// rateLimitsOf returns the distinct rate limits of a policy, sorted by their number of requests.
+func rateLimitsOf(g *Guard) (out []rateLimit, _ error) {
 	if n := len(g.Spec.RateLimits); n > resource.LimiterCharges {
 		return nil, fmt.Errorf("there are %d limits: keep at most %d", n, resource.LimiterCharges)
 	}
@@ -127,20 +132,20 @@ func limitsOf(g *Guard) (out []limit, _ error) {
 		}
 		out = append(out, l)
 	}
-	slices.SortFunc(out, func(a, b limit) int {
+	slices.SortFunc(out, func(a, b rateLimit) int {
 		return cmp.Or(a.requests-b.requests, cmp.Compare(a.description, b.description))
 	})
-	return slices.CompactFunc(out, func(a, b limit) bool { return a.id == b.id }), nil
+	return slices.CompactFunc(out, func(a, b rateLimit) bool { return a.id == b.id }), nil
 }
 
-func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
+func parseLimit(g *Guard, in v1alpha1.RateLimit) (rateLimit, error) {
 	period := slices.IndexFunc(resource.Periods[:], func(p resource.Period) bool {
 		return strings.EqualFold(p.Name, string(in.Per))
 	})
-	l := limit{requests: int(in.Requests), global: in.Scope == v1alpha1.ScopeGlobal}
+	l := rateLimit{requests: int(in.Requests), global: in.Scope == v1alpha1.ScopeGlobal}
 	switch {
-	case in.Requests < 1 || in.Requests > maxRequests:
-		return l, fmt.Errorf("requests is %d: give a number from 1 to %d", in.Requests, maxRequests)
+	case in.Requests < 1 || in.Requests > maxRequestsPerPeriod:
+		return l, fmt.Errorf("requests is %d: give a number from 1 to %d", in.Requests, maxRequestsPerPeriod)
 	case period < 0:
 		return l, fmt.Errorf("per is %q: write Second, Minute, Hour or Day", in.Per)
 	case !l.global && in.Scope != "" && in.Scope != v1alpha1.ScopeProxy:
@@ -149,7 +154,7 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 	l.class = resource.BucketClass{Period: resource.Periods[period], Shared: in.By == nil}
 	l.description = fmt.Sprintf(frozen.LimitRate, l.requests, l.class.Name)
 	if in.By != nil {
-		if err := l.setClient(g, *in.By); err != nil {
+		if err := l.countPerClient(g, *in.By); err != nil {
 			return l, err
 		}
 	}
@@ -167,8 +172,8 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 	return l, nil
 }
 
-// limitID returns a hash that identifies a limit. It has 128 bits, so that no tenant can find a policy name that shares
-// the buckets of another tenant.
+// limitID returns a hash of a rate limit's settings and of its policy's namespace and name. The hash names the limit's
+// buckets. It has 128 bits, so that no tenant can find a policy name whose hash collides with another tenant's.
 func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 	var by v1alpha1.LimitKey
 	if in.By != nil {
@@ -187,22 +192,22 @@ func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// setClient makes a limit count each client separately.
-func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
+// countPerClient makes a limit count each client separately.
+func (l *rateLimit) countPerClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 	login := g.Spec.Authentication
 	switch {
 	case by.Type == v1alpha1.ByAddress && by.Name == "":
 		// A prefix length of 64 shortens IPv6 addresses, and leaves IPv4 addresses unchanged.
-		l.clientFormat, l.hashed = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT(64)%", l.global
+		l.clientFormat, l.keyIsHashed = "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT(64)%", l.global
 	case by.Type == v1alpha1.ByHeader && safeHeaderName.MatchString(by.Name):
 		by.Name = strings.ToLower(by.Name)
-		l.clientFormat, l.hashed = fmt.Sprintf("%%REQ(%s):%d%%", by.Name, maxKeyLength), true
+		l.clientFormat, l.keyIsHashed = fmt.Sprintf("%%REQ(%s):%d%%", by.Name, maxClientKeyLength), true
 		l.needsAuth = authSetsHeader(login, by.Name)
 	case by.Type == v1alpha1.ByClaim && (login == nil || login.JWT == nil && login.OIDC == nil):
 		return errors.New("by: a Claim needs authentication.jwt or authentication.oidc: add one")
 	case by.Type == v1alpha1.ByClaim && safeClaimName.MatchString(by.Name):
 		l.clientFormat, err = claimFormat(g, by.Name)
-		l.hashed, l.needsAuth = true, true
+		l.keyIsHashed, l.needsAuth = true, true
 	default:
 		return fmt.Errorf("by: type %q with name %q is not valid: give Address without a name, or Header or Claim with "+
 			"one", by.Type, by.Name)
@@ -216,43 +221,43 @@ func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 func authSetsHeader(login *v1alpha1.Authentication, header string) bool {
 	same := func(name string) bool { return strings.EqualFold(name, header) }
 	fromClaim := func(h v1alpha1.ClaimHeader) bool { return same(h.Header) }
-	a := valueOf(login)
-	return slices.ContainsFunc(slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders), fromClaim) ||
-		same(string(valueOf(a.Basic).UserHeader)) || same(string(valueOf(a.APIKey).ClientHeader)) ||
-		slices.ContainsFunc(valueOf(a.Forward).ResponseHeaders, same)
+	a := valueOrZero(login)
+	return slices.ContainsFunc(slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders), fromClaim) ||
+		same(string(valueOrZero(a.Basic).UserHeader)) || same(string(valueOrZero(a.APIKey).ClientHeader)) ||
+		slices.ContainsFunc(valueOrZero(a.Forward).ResponseHeaders, same)
 }
 
 // claimFormat returns the Envoy format string that expands to a claim of the token that the policy has validated.
 func claimFormat(g *Guard, name string) (string, error) {
-	path, err := splitClaim(name)
+	path, err := parseClaimPath(name)
 	if err != nil || slices.ContainsFunc(path, func(key string) bool { return strings.Contains(key, `\`) }) {
 		return "", fmt.Errorf("by: %q is no name of a claim: write it like sub or org.id", name)
 	}
 	path = append([]string{payloadNamespace, g.payloadKey()}, path...)
 	// DYNAMIC_METADATA splits keys at colons. CEL is slower to load, so only these names use it.
 	if strings.Contains(name, ":") {
-		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxKeyLength), nil
+		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxClientKeyLength), nil
 	}
-	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxKeyLength), nil
+	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxClientKeyLength), nil
 }
 
 // limiterFilter returns the ext_authz filter that calls the limiter for the given limits. It forwards no client
 // headers, so a client cannot choose its own keys or costs. A proxy without a limiter answers 503.
-func limiterFilter(limits []limit) *authzv3.ExtAuthz {
-	response := &authzv3.AuthorizationResponse{AllowedClientHeaders: headerList("retry-after")}
+func limiterFilter(limits []rateLimit) *authzv3.ExtAuthz {
+	response := &authzv3.AuthorizationResponse{AllowedClientHeaders: headerNameMatcher("retry-after")}
 	var forQuota []string
 	for _, l := range limits {
-		if l.global && l.hashed {
+		if l.global && l.keyIsHashed {
 			forQuota = append(forQuota, l.id)
 		}
 	}
 	if len(forQuota) > 0 {
-		response.DynamicMetadataFromHeaders = headerList(forQuota...)
+		response.DynamicMetadataFromHeaders = headerNameMatcher(forQuota...)
 	}
 	return &authzv3.ExtAuthz{
 		TransportApiVersion: corev3.ApiVersion_V3, StatPrefix: "limits",
 		StatusOnError:     &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
-		DisallowedHeaders: headerList("authorization"),
+		DisallowedHeaders: headerNameMatcher("authorization"),
 		// Otherwise a denied request would count as a response from the backend.
 		ChargeClusterResponseStats: wrapperspb.Bool(false),
 		Services: &authzv3.ExtAuthz_HttpService{HttpService: &authzv3.HttpService{
@@ -266,19 +271,20 @@ func limiterFilter(limits []limit) *authzv3.ExtAuthz {
 }
 
 // limiterHeaders returns the request headers that tell the limiter which buckets to charge, and how much.
-func limiterHeaders(limits []limit) (out []*corev3.HeaderValue) {
+func limiterHeaders(limits []rateLimit) (out []*corev3.HeaderValue) {
 	add := func(name, value string) { out = append(out, &corev3.HeaderValue{Key: name, Value: value}) }
 	var hashed []string
 	used := map[resource.BucketClass]int{}
 	for _, l := range limits {
 		i := used[l.class]
 		used[l.class]++
-		add(l.class.KeyHeader(i), l.keyFormat())
+		add(l.class.KeyHeader(i), l.bucketKeyFormat())
 		add(l.class.CostHeader(i), l.costFormat())
-		if i == 0 { // the smallest limit of a class has the longest wait
-			add(l.class.WaitHeader(), strconv.Itoa(l.retryAfter()))
+		// Limits are sorted, so the first of each class allows the fewest requests and has the longest wait.
+		if i == 0 {
+			add(l.class.WaitHeader(), strconv.Itoa(l.retryAfterSeconds()))
 		}
-		if l.hashed {
+		if l.keyIsHashed {
 			hashed = append(hashed, l.class.KeyHeader(i))
 		}
 	}
@@ -288,7 +294,7 @@ func limiterHeaders(limits []limit) (out []*corev3.HeaderValue) {
 	return out
 }
 
-func headerList(names ...string) *matcherv3.ListStringMatcher {
+func headerNameMatcher(names ...string) *matcherv3.ListStringMatcher {
 	out := &matcherv3.ListStringMatcher{}
 	for _, name := range names {
 		out.Patterns = append(out.Patterns,

@@ -20,7 +20,7 @@ func TestLimitsWaitForTheHeadersOfALogin(t *testing.T) {
 			"{requests: 2, per: Day, by: {type: Header, name: X-Other}}]}"), g.Spec); err != nil {
 			t.Fatal(err)
 		}
-		if all, err := limitsOf(g); err != nil || len(all) != 2 || !all[0].needsAuth || all[1].needsAuth {
+		if all, err := rateLimitsOf(g); err != nil || len(all) != 2 || !all[0].needsAuth || all[1].needsAuth {
 			t.Errorf("%s: %+v, %v", login, all, err)
 		}
 	}

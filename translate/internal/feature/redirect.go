@@ -11,7 +11,7 @@ import (
 
 // Redirect returns a filter that answers with a redirect. matches are the matches of the filter's rule.
 func Redirect(in gatewayv1.HTTPRequestRedirectFilter, matches []gatewayv1.HTTPRouteMatch) (Filter, error) {
-	out := Filter{Name: "RequestRedirect", Traits: Answers | DependsOnListener, Excludes: needsBackend}
+	out := Filter{Name: "RequestRedirect", Traits: Answers | DependsOnListener, ExcludedTraits: needsBackend}
 	out.Edit = func(r *routev3.Route, at Place) {
 		to := redirectTarget(in, at)
 		r.Action = envoy.Redirect(to)
@@ -22,7 +22,7 @@ func Redirect(in gatewayv1.HTTPRequestRedirectFilter, matches []gatewayv1.HTTPRo
 	if in.Path != nil {
 		out.Traits |= setsPath
 	}
-	if code := valueOf(in.StatusCode); !envoy.RedirectCode(code) {
+	if code := valueOrZero(in.StatusCode); !envoy.RedirectCode(code) {
 		return out, fmt.Errorf("status code %d is not supported: use 301, 302, 303, 307 or 308", code)
 	}
 	return out, checkPathModifier(in.Path, matches)
@@ -34,7 +34,7 @@ var wellKnownPorts = map[string]int32{"http": 80, "https": 443}
 // scheme, or else the listener's port. It never uses the port in the Host header, which may belong to a proxy in front
 // of Envoy. The Location header omits the scheme's default port.
 func redirectTarget(f gatewayv1.HTTPRequestRedirectFilter, at Place) envoy.Redirection {
-	out := envoy.Redirection{Scheme: valueOf(f.Scheme), Host: string(valueOf(f.Hostname)), Code: valueOf(f.StatusCode)}
+	out := envoy.Redirection{Scheme: valueOrZero(f.Scheme), Host: string(valueOrZero(f.Hostname)), Code: valueOrZero(f.StatusCode)}
 	scheme, port := at.Scheme, at.Port
 	if out.Scheme != "" {
 		scheme, port = out.Scheme, wellKnownPorts[out.Scheme]
@@ -48,9 +48,9 @@ func redirectTarget(f gatewayv1.HTTPRequestRedirectFilter, at Place) envoy.Redir
 	}
 	if p := f.Path; p != nil {
 		if p.Type == gatewayv1.PrefixMatchHTTPPathModifier {
-			out.Prefix = envoy.ReplacePrefix(at.Path, valueOf(p.ReplacePrefixMatch))
+			out.Prefix = envoy.ReplacePrefix(at.Path, valueOrZero(p.ReplacePrefixMatch))
 		} else {
-			out.Path = new(valueOf(p.ReplaceFullPath))
+			out.Path = new(valueOrZero(p.ReplaceFullPath))
 		}
 	}
 	return out

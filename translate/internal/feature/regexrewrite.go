@@ -15,20 +15,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// rewriteByRegex returns a filter that rewrites the beginning of the path, either for the backend or in a redirect's
+// regexRewriteFilter returns a filter that rewrites the beginning of the path, either for the backend or in a redirect's
 // Location. The pattern is anchored, because Envoy replaces every match.
-func rewriteByRegex(in *v1alpha1.RegexRewrite, check func(string) error) (Filter, error) {
+func regexRewriteFilter(in *v1alpha1.RegexRewrite, check func(string) error) (Filter, error) {
 	anchored := "^(?:" + in.Pattern + ")"
-	groups, err := checkPattern(in.Pattern, anchored, check)
+	groups, err := checkRewritePattern(in.Pattern, anchored, check)
 	if err != nil {
 		return Filter{}, fmt.Errorf("pattern: %w", err)
 	}
-	with, err := substitution(in.Replacement, groups)
+	with, err := toRE2Substitution(in.Replacement, groups)
 	if err != nil {
 		return Filter{}, fmt.Errorf("replacement: %w", err)
 	}
 	rewrite := &envoy.PathRewrite{Pattern: &matcherv3.RegexMatcher{Regex: anchored}, Substitution: with}
-	return Filter{Traits: setsPath, Excludes: setsPath, Edit: func(r *routev3.Route, _ Place) {
+	return Filter{Traits: setsPath, ExcludedTraits: setsPath, Edit: func(r *routev3.Route, _ Place) {
 		if a := r.GetRoute(); a != nil {
 			a.RegexRewrite = rewrite
 		}
@@ -39,9 +39,9 @@ func rewriteByRegex(in *v1alpha1.RegexRewrite, check func(string) error) (Filter
 	}}, nil
 }
 
-// checkPattern validates a pattern and returns its number of groups. It checks both the plain and the anchored form,
+// checkRewritePattern validates a pattern and returns its number of groups. It checks both the plain and the anchored form,
 // because one can be valid while the other is not, as with "a)(b" and "\Qa".
-func checkPattern(pattern, anchored string, check func(string) error) (groups int, err error) {
+func checkRewritePattern(pattern, anchored string, check func(string) error) (groups int, err error) {
 	if strings.ContainsFunc(pattern, func(c rune) bool { return c > unicode.MaxASCII }) {
 		return 0, errors.New("paths have only ASCII characters: write others as in a URL, such as %C3%A4")
 	}
@@ -61,11 +61,11 @@ func checkPattern(pattern, anchored string, check func(string) error) (groups in
 	return expr.NumSubexp(), nil
 }
 
-// replacementPart matches the next part of a replacement: a group reference ($1 or ${1}), or a path character.
-var replacementPart = regexp.MustCompile(`^(?:\$(\d+)|\$\{(\d+)\}|\$\$|%[0-9A-Fa-f]{2}|[-A-Za-z0-9/._~!&'()*+,;=:@])`)
+// replacementPartPattern matches the next part of a replacement: a group reference ($1 or ${1}), or a path character.
+var replacementPartPattern = regexp.MustCompile(`^(?:\$(\d+)|\$\{(\d+)\}|\$\$|%[0-9A-Fa-f]{2}|[-A-Za-z0-9/._~!&'()*+,;=:@])`)
 
-// substitution converts a replacement to the syntax of RE2.
-func substitution(replacement string, groups int) (string, error) {
+// toRE2Substitution converts a replacement to the syntax of RE2.
+func toRE2Substitution(replacement string, groups int) (string, error) {
 	switch {
 	case !strings.HasPrefix(replacement, "/"):
 		return "", errors.New("it is not a path: begin it with /")
@@ -74,7 +74,7 @@ func substitution(replacement string, groups int) (string, error) {
 	}
 	var out strings.Builder
 	for rest := replacement; rest != ""; {
-		part := replacementPart.FindStringSubmatch(rest)
+		part := replacementPartPattern.FindStringSubmatch(rest)
 		if part == nil {
 			return "", fmt.Errorf("it is not valid from %q on: write groups as $1, a dollar sign as $$, and other "+
 				"characters as in a URL", rest)

@@ -27,10 +27,10 @@ const (
 	overLimitHeader = "retry-after"
 )
 
-// checkMode validates the mode field. In Report mode, it also changes a copy of the spec so that authentication neither
-// sets nor removes headers.
+// checkMode validates the mode field. In Report mode, it also replaces g.Spec with a copy in which authentication
+// neither sets nor removes headers.
 func checkMode(g *Guard) error {
-	switch mode, a := g.Spec.Mode, valueOf(g.Spec.Authentication); {
+	switch mode, a := g.Spec.Mode, valueOrZero(g.Spec.Authentication); {
 	case mode != "" && mode != v1alpha1.ModeEnforce && mode != v1alpha1.ModeReport:
 		return fmt.Errorf("%q is unknown: write Enforce or Report", mode)
 	case !g.ReportOnly:
@@ -44,7 +44,7 @@ func checkMode(g *Guard) error {
 	}
 	g.wouldSetHeaders = IdentityHeaders(&v1alpha1.AccessPolicySpec{Authentication: g.Spec.Authentication})
 	g.Spec = g.Spec.DeepCopy()
-	a := valueOf(g.Spec.Authentication)
+	a := valueOrZero(g.Spec.Authentication)
 	if a.JWT != nil {
 		a.JWT.ForwardToken, a.JWT.ClaimHeaders = nil, nil
 	}
@@ -62,11 +62,11 @@ func checkMode(g *Guard) error {
 func readsIdentityHeader(spec *v1alpha1.AccessPolicySpec) bool {
 	var read []v1alpha1.HeaderMatch
 	for _, rule := range spec.Rules {
-		read = append(read, valueOf(rule.Match).Headers...)
+		read = append(read, valueOrZero(rule.Match).Headers...)
 	}
 	for _, l := range spec.RateLimits {
-		read = append(read, valueOf(l.Match).Headers...)
-		if valueOf(l.By).Type == v1alpha1.ByHeader {
+		read = append(read, valueOrZero(l.Match).Headers...)
+		if valueOrZero(l.By).Type == v1alpha1.ByHeader {
 			read = append(read, v1alpha1.HeaderMatch{Name: l.By.Name})
 		}
 	}
@@ -75,7 +75,8 @@ func readsIdentityHeader(spec *v1alpha1.AccessPolicySpec) bool {
 	})
 }
 
-// requireAll answers 403 unless all conditions hold. In Report mode, it only reports the failure.
+// requireAll adds a filter that answers 403 unless all conditions hold. In Report mode, failing requests are reported
+// instead of denied. check is the name under which a failure appears.
 func (g *Guard) requireAll(check string, all ...condition) {
 	if g.ReportOnly {
 		g.reportUnless(check, allOf(all...))
@@ -114,18 +115,18 @@ func reportAuthFailures(g *Guard) error {
 		if w == authJWT {
 			admitted = g.claimMatches([]string{"iss"}, presentMatcher())
 		}
-		g.reportUnless("authentication."+string(w), g.auth.onlyFor(admitted, w))
+		g.reportUnless("authentication."+string(w), g.auth.requireForMethods(admitted, w))
 	}
 	return nil
 }
 
 // reportOverLimit makes a call to the limiter store a denial in dynamic metadata, and reports the denied requests.
 func reportOverLimit(g *Guard, ask *authzv3.ExtAuthz) {
-	ask.GetHttpService().AuthorizationResponse.DynamicMetadataFromHeaders = headerList(overLimitHeader)
-	if g.usesLimiter {
+	ask.GetHttpService().AuthorizationResponse.DynamicMetadataFromHeaders = headerNameMatcher(overLimitHeader)
+	if g.hasOverLimitReport {
 		return
 	}
-	g.usesLimiter = true
+	g.hasOverLimitReport = true
 	none := &structpb.Struct{Fields: map[string]*structpb.Value{overLimitHeader: structpb.NewStringValue("")}}
 	// Clear any denial that an earlier policy has stored.
 	g.addFilters(&setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{
@@ -138,9 +139,10 @@ func presentMatcher() *matcherv3.ValueMatcher {
 	return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_PresentMatch{PresentMatch: true}}
 }
 
-// addReport counts and logs the requests that fail a check in Report mode. It also clears the fields that tell other
-// packages about restrictions, because the policy enforces none.
-func addReport(g *Guard) error {
+// addReportFilters adds the filters that count and log the requests that fail a check in Report mode. Such a policy
+// enforces nothing, so addReportFilters also clears the fields from which other packages learn about restrictions.
+// g.Trial keeps the values that explanations need.
+func addReportFilters(g *Guard) error {
 	if !g.ReportOnly {
 		return nil
 	}
@@ -149,15 +151,15 @@ func addReport(g *Guard) error {
 	for i := range g.Settings {
 		g.Settings[i].Field = "report." + g.Settings[i].Field
 	}
-	g.describe("mode", string(v1alpha1.ModeReport))
+	g.describeSetting("mode", string(v1alpha1.ModeReport))
 	failed := requestFlag(resource.ReportPrefix + g.payloadKey() + ".")
 	count := failed.setterFilter(g.failureConditions)
 	count.ShadowRules.Action = rbacv3.RBAC_DENY
-	log, err := envoy.LogRefusal(envoy.Report{Policy: g.payloadKey(), Namespace: flagNamespace, Key: failed.key()})
+	log, err := envoy.LogRefusal(envoy.Report{Policy: g.payloadKey(), Namespace: flagNamespace, Key: failed.metadataKey()})
 	if err != nil {
 		return err
 	}
-	log.FilterEnabledMetadata = metadataMatcher(flagNamespace, []string{failed.key()}, presentMatcher())
+	log.FilterEnabledMetadata = metadataMatcher(flagNamespace, []string{failed.metadataKey()}, presentMatcher())
 	g.addPausingFilters(count, log)
 	return nil
 }

@@ -25,9 +25,9 @@ func Rewrite(in *gatewayv1.HTTPURLRewriteFilter, matches []gatewayv1.HTTPRouteMa
 		switch p := in.Path; {
 		case p == nil:
 		case p.Type == gatewayv1.PrefixMatchHTTPPathModifier:
-			a.RegexRewrite = envoy.ReplacePrefix(at.Path, valueOf(p.ReplacePrefixMatch))
+			a.RegexRewrite = envoy.ReplacePrefix(at.Path, valueOrZero(p.ReplacePrefixMatch))
 		default:
-			a.RegexRewrite = envoy.ReplacePath(valueOf(p.ReplaceFullPath))
+			a.RegexRewrite = envoy.ReplacePath(valueOrZero(p.ReplaceFullPath))
 		}
 	}}
 	if in.Path != nil {
@@ -42,7 +42,7 @@ func checkPathModifier(m *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRo
 	if m == nil {
 		return nil
 	}
-	for _, path := range []string{valueOf(m.ReplaceFullPath), valueOf(m.ReplacePrefixMatch)} {
+	for _, path := range []string{valueOrZero(m.ReplaceFullPath), valueOrZero(m.ReplacePrefixMatch)} {
 		if strings.ContainsAny(path, "?#") {
 			return fmt.Errorf("path %q has a query or a fragment: remove it, requests keep their own", path)
 		}

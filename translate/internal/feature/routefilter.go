@@ -7,7 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// Extension is a RouteFilter together with the context of the route that refers to it.
+// Extension is a RouteFilter that a route names in an ExtensionRef, together with what is needed to compile it for that
+// route.
 type Extension struct {
 	Spec    *v1alpha1.RouteFilterSpec
 	Objects Objects
@@ -19,7 +20,7 @@ type Extension struct {
 // RegexRewrite compiles the regexRewrite field. It returns the filter and a human-readable description.
 func (e Extension) RegexRewrite() (Filter, string, error) {
 	in := e.Spec.RegexRewrite
-	out, err := rewriteByRegex(in, e.CheckRegex)
+	out, err := regexRewriteFilter(in, e.CheckRegex)
 	return out, fmt.Sprintf("%q to %q", in.Pattern, in.Replacement), err
 }
 
@@ -36,6 +37,6 @@ func (e Extension) CORS() (Filter, string, error) {
 		exposed = GRPCWebHeaders
 	}
 	out, err := CORS(e.Spec.CORS, exposed...)
-	out.Excludes = AnswersPreflights
+	out.ExcludedTraits = AnswersPreflights
 	return out, strings.Join(toStrings(e.Spec.CORS.AllowOrigins), ", "), err
 }

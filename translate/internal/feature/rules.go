@@ -7,17 +7,17 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// ruleFlag holds the index of the first rule that matches a request, or noRule.
-var ruleFlag = newFlag("rule")
+// matchedRuleFlag holds the index of the first rule that matches a request, or noRuleMatched.
+var matchedRuleFlag = newFlag("rule")
 
-const noRule = "none"
+const noRuleMatched = "none"
 
-// addRules answers 403 unless the first rule that matches a request allows it.
-func addRules(g *Guard) error {
+// addAccessRules answers 403 unless the first rule that matches a request allows it.
+func addAccessRules(g *Guard) error {
 	if len(g.Spec.Rules) == 0 {
 		return nil
 	}
-	numbers := map[string]condition{noRule: always()}
+	numbers := map[string]condition{noRuleMatched: always()}
 	var allowing, texts []string
 	for i, rule := range g.Spec.Rules {
 		allows := rule.Action == v1alpha1.ActionAllow
@@ -37,7 +37,7 @@ func addRules(g *Guard) error {
 		if allows {
 			allowing = append(allowing, number)
 		} else {
-			g.reportUnless(fmt.Sprintf("rules[%d]", i), not(ruleFlag.hasValue(number)))
+			g.reportUnless(fmt.Sprintf("rules[%d]", i), not(matchedRuleFlag.hasValue(number)))
 		}
 		texts = append(texts, strings.ToLower(string(rule.Action))+" "+text)
 		g.Rules = append(g.Rules, g.newAccessRule(allows, c, rule.Match, ""))
@@ -46,8 +46,8 @@ func addRules(g *Guard) error {
 		g.addNotice("rules", "no rule has the action Allow, so all requests are denied: to allow the requests that "+
 			"no rule denies, end the list with {action: Allow}")
 	}
-	g.describe("rules", strings.Join(texts, "; "))
-	g.addFilters(g.userFlagFilter(ruleFlag, numbers))
-	g.requireAll("rules", ruleFlag.hasValue(allowing...))
+	g.describeSetting("rules", strings.Join(texts, "; "))
+	g.addFilters(g.flagSetterForUserConditions(matchedRuleFlag, numbers))
+	g.requireAll("rules", matchedRuleFlag.hasValue(allowing...))
 	return nil
 }

@@ -21,7 +21,7 @@ func TestRulesThatTheSchemaRefusesAreErrors(t *testing.T) {
 		if err := yaml.UnmarshalStrict([]byte("rules: ["+rules+"]"), g.Spec); err != nil {
 			t.Fatal(err)
 		}
-		if err := addRules(g); !strings.Contains(fmt.Sprint(err), want) {
+		if err := addAccessRules(g); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: want %s, got %v", rules, want, err)
 		}
 	}

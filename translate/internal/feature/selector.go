@@ -7,14 +7,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// newAccessRule describes a rule, a skipAuthentication entry or a rate limit, for use in explanations and plans. c and
-// in are nil if it applies to all requests.
+// newAccessRule returns the stored description of a rule, a skipAuthentication entry or a rate limit, for use in
+// explanations and plans. The condition and the match are nil if it applies to all requests.
 func (g *Guard) newAccessRule(allows bool, c condition, in *v1alpha1.RequestMatch, text string) record.AccessRule {
 	out := record.AccessRule{Allows: allows, Text: text}
 	if c == nil {
 		c = always()
 	}
-	match := valueOf(in)
+	match := valueOrZero(in)
 	out.When, out.Methods, out.Addresses = g.marshalCondition(c), match.Methods, match.Addresses
 	for _, p := range match.Paths {
 		out.Paths = append(out.Paths, describePath(p))

@@ -18,8 +18,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// A fastPath is a Lua filter that can make one ext_authz call unnecessary: see resource.ShortcutVariable. The agent's
-// script shortcut.lua reads the filter's settings.
+// A fastPath is a Lua filter that handles the common case of one ext_authz call inside Envoy, so that the call can be
+// skipped: see resource.ShortcutVariable. The filter runs shortcut.lua, a script that the agent provides, and passes it
+// settings.
 type fastPath struct {
 	id     string
 	filter *luav3.Lua
@@ -33,13 +34,13 @@ const fastPathLoader = `local f=os.getenv("` + resource.ShortcutVariable + `") `
 // allowsFastPath reports whether the group's format level allows the Lua fast path in a policy's records.
 func (g *Guard) allowsFastPath() bool { return g.Allows(format.GlobalPolicies) }
 
-// newFastPath returns the Lua fast path for the ext_authz call that question identifies. The settings consist of a line
-// with the kind and its fields, and one more line of fields for each element of list. Fields have the form NAME=VALUE
-// and are separated by spaces. The settings are a single string, because Envoy is slow to load a Struct with many
-// messages.
+// newFastPath returns the Lua fast path for one ext_authz call. question is text that identifies the call. The script's
+// settings consist of one line with kind, which may include fields, and one more line of fields for each element of
+// list. Fields have the form NAME=VALUE and are separated by spaces. The settings are a single string, because Envoy is
+// slow to load a Struct with many messages.
 //
-// The ID is a 128-bit hash of everything that determines the call's result, so that no tenant can share another
-// tenant's results.
+// The fast path's ID is a 128-bit hash of the settings and question, which together determine the call's result. So no
+// tenant can share another tenant's cached results.
 func newFastPath(question, kind string, list []string) fastPath {
 	settings := "kind=" + kind + "\n" + strings.Join(list, "\n")
 	sum := sha256.Sum256([]byte(settings + "\n\n" + question))
@@ -52,8 +53,9 @@ func newFastPath(question, kind string, list []string) fastPath {
 		SharedVmId: "shortcut"}}
 }
 
-// addFastPath adds a fast path, and disables its ext_authz filter for the requests that the fast path allows. If when
-// is not nil, the ext_authz filter is also disabled for requests that do not satisfy it.
+// addFastPath adds a fast path, and makes the ext_authz filter skip the requests that the fast path has already
+// allowed. If the given condition is not nil, the ext_authz filter also skips requests that do not satisfy the
+// condition.
 func (g *Guard) addFastPath(s fastPath, ask *authzv3.ExtAuthz, when condition) {
 	g.addFilters(s.filter)
 	needed := metadataMatcher(resource.ShortcutNamespace, []string{s.id}, &matcherv3.ValueMatcher{
@@ -65,7 +67,8 @@ func (g *Guard) addFastPath(s fastPath, ask *authzv3.ExtAuthz, when condition) {
 	}
 }
 
-// enableOnlyIf disables an ext_authz filter for requests that do not satisfy when. It does nothing if when is nil.
+// enableOnlyIf makes an ext_authz filter run only for requests that satisfy the given condition. A nil condition
+// changes nothing.
 func (g *Guard) enableOnlyIf(ask *authzv3.ExtAuthz, when condition) {
 	if when != nil {
 		f := newFlag("limited")

@@ -20,7 +20,8 @@ import (
 
 // Authentication checks one value in a request, but a backend may read a different one: the last cookie with that name,
 // the second word of a header, or a parameter whose name is percent-encoded. Envoy also merges the claims of several
-// valid tokens. So the credential locations of a method must hold only one value in total.
+// valid tokens. So a request may carry only one distinct value across all the headers, cookies and parameters that an
+// authentication method reads.
 
 // singleValueNamespace is the dynamic metadata namespace for the settings and the result of singleValueScript.
 const singleValueNamespace = "fleetgate.single"
@@ -45,7 +46,7 @@ func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 	if slices.Equal(names, []string{"authorization"}) && len(p.FromCookies)+len(p.FromParams) == 0 {
 		// With an empty prefix, Envoy treats the whole header as the token.
 		if only := prefixes[names[0]]; !slices.Contains(only, "") {
-			g.requireAll("authentication.jwt", g.auth.onlyFor(hasSingleAuthToken(only), authJWT))
+			g.requireAll("authentication.jwt", g.auth.requireForMethods(hasSingleAuthToken(only), authJWT))
 		}
 		return
 	}
@@ -59,7 +60,7 @@ func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 	for _, name := range p.FromParams {
 		places = append(places, "query :path "+name)
 	}
-	g.requireSingleValue(authJWT, "Bearer", places)
+	g.requireSingleCredential(authJWT, "Bearer", places)
 }
 
 // hasSingleAuthToken returns the condition that the Authorization header holds at most one token. It lets the most
@@ -76,10 +77,10 @@ func hasSingleAuthToken(prefixes []string) condition {
 		not(headerMatches("authorization", regexMatcher(`\C*`+prefix+`\C*\.\C*\.\C*`))))
 }
 
-// requireSingleKey denies a request that has different API keys in its key locations. This matters if keys are
+// requireSingleAPIKey denies a request that has different API keys in its key locations. This matters if keys are
 // forwarded to backends, because the agent checks only the first location. The Authorization header is ignored unless
 // it is the first location, because it may hold the application's own token.
-func requireSingleKey(g *Guard, from []credential.Source) {
+func requireSingleAPIKey(g *Guard, from []credential.Source) {
 	var places []string
 	challenge := "APIKey"
 	for i, s := range from {
@@ -95,26 +96,26 @@ func requireSingleKey(g *Guard, from []credential.Source) {
 		}
 	}
 	if len(places) > 1 || slices.ContainsFunc(from, func(s credential.Source) bool { return s.Header == "" }) {
-		g.requireSingleValue(authAPIKey, challenge, places)
+		g.requireSingleCredential(authAPIKey, challenge, places)
 	}
 }
 
-// requireSingleValue answers 401 to requests that use method w and have different values in the given places. If the
-// script fails, the request gets 403.
+// requireSingleCredential adds filters that answer 401 to a request that uses authentication method w and has different
+// values in the given credential locations. If the Lua script that compares them fails, the request gets 403.
 //
-// Each place has three parts, separated by spaces: a kind, a header, and either a cookie or parameter name or a
-// tab-separated list of prefixes. The settings are strings and not lists, because Envoy would append a list to the list
-// of an earlier policy.
-func (g *Guard) requireSingleValue(w authMethod, challenge string, places []string) {
+// Each location has three parts, separated by spaces: a kind, a header, and either a cookie or parameter name or a
+// tab-separated list of prefixes. The script's settings are strings and not lists, because Envoy would append a list to
+// the one that an earlier policy has stored, instead of replacing it.
+func (g *Guard) requireSingleCredential(w authMethod, challenge string, locations []string) {
 	flag, value := "", ""
 	if g.auth.choices != nil {
-		flag, value = g.auth.flag.key(), g.auth.flagValues(w)[0]
+		flag, value = g.auth.flag.metadataKey(), g.auth.flagValues(w)[0]
 	}
 	if g.ReportOnly {
 		challenge = ""
 	}
 	settings := &structpb.Struct{Fields: map[string]*structpb.Value{
-		"places": structpb.NewStringValue(strings.Join(places, "\n") + "\n"),
+		"places": structpb.NewStringValue(strings.Join(locations, "\n") + "\n"),
 		"keys":   structpb.NewBoolValue(w == authAPIKey), "challenge": structpb.NewStringValue(challenge),
 		"flag": structpb.NewStringValue(flag), "way": structpb.NewStringValue(value),
 		"passed": structpb.NewBoolValue(false)}}
@@ -125,7 +126,7 @@ func (g *Guard) requireSingleValue(w authMethod, challenge string, places []stri
 				Specifier: &corev3.DataSource_InlineString{InlineString: singleValueScript}}})
 	passed := hasMetadata(metadataMatcher(singleValueNamespace, []string{"passed"},
 		&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: true}}))
-	g.requireAll("authentication."+string(w), g.auth.onlyFor(passed, w))
+	g.requireAll("authentication."+string(w), g.auth.requireForMethods(passed, w))
 }
 
 // denyUncheckedCredentials answers 403 to a request that authenticates with one method, and also carries a password or
@@ -133,13 +134,13 @@ func (g *Guard) requireSingleValue(w authMethod, challenge string, places []stri
 // need no such check, because JWT authentication is chosen first.
 func denyUncheckedCredentials(g *Guard) {
 	a, all := g.Spec.Authentication, []condition(nil)
-	if valueOf(a.Basic).ForwardCredentials && a.JWT != nil {
-		all = append(all, g.auth.onlyFor(not(hasCredentials(a, authBasic)), authJWT))
+	if valueOrZero(a.Basic).ForwardCredentials && a.JWT != nil {
+		all = append(all, g.auth.requireForMethods(not(hasCredentials(a, authBasic)), authJWT))
 	}
-	if valueOf(a.APIKey).ForwardCredentials && (a.JWT != nil || a.Basic != nil) {
-		for _, place := range keyLocations(a.APIKey) {
+	if valueOrZero(a.APIKey).ForwardCredentials && (a.JWT != nil || a.Basic != nil) {
+		for _, place := range apiKeyLocations(a.APIKey) {
 			if place.Header != "authorization" && !readsTokenFrom(a.JWT, place) {
-				all = append(all, g.auth.onlyFor(not(hasValueAt(place, false, anyValueExpr)), authJWT, authBasic))
+				all = append(all, g.auth.requireForMethods(not(hasValueAt(place, false, anyValueExpr)), authJWT, authBasic))
 			}
 		}
 	}
@@ -149,7 +150,7 @@ func denyUncheckedCredentials(g *Guard) {
 }
 
 func readsTokenFrom(jwt *v1alpha1.JWT, place v1alpha1.TokenSource) bool {
-	return slices.ContainsFunc(valueOf(jwt).From, func(s v1alpha1.TokenSource) bool {
+	return slices.ContainsFunc(valueOrZero(jwt).From, func(s v1alpha1.TokenSource) bool {
 		return strings.EqualFold(s.Header, place.Header) && s.Cookie == place.Cookie && s.Query == place.Query
 	})
 }

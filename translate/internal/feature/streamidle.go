@@ -10,9 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// streamIdleTimeout ends requests that send no data in either direction for too long. See envoy.Inherit for rules that
-// have their own timeouts.
-func streamIdleTimeout(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+// compileStreamIdleTimeout compiles the field that ends requests on which no data flows in either direction for too
+// long. See envoy.Inherit for how it combines with a route rule's own timeouts.
+func compileStreamIdleTimeout(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	if spec.StreamIdleTimeout == nil {
 		return nil, nil
 	}

@@ -15,12 +15,12 @@ var trafficFields = []struct {
 	name    string
 	compile func(*v1alpha1.TrafficPolicySpec, Objects) (*Effect, error)
 }{
-	{"maxRequestBody", limitBody},
-	{"compression", compress},
+	{"maxRequestBody", compileMaxRequestBody},
+	{"compression", compileCompression},
 	{"errorPages", compileErrorPages},
-	{"grpcWeb", translateGRPCWeb},
-	{"streamIdleTimeout", streamIdleTimeout},
-	{"upgrades", allowUpgrades},
+	{"grpcWeb", compileGRPCWeb},
+	{"streamIdleTimeout", compileStreamIdleTimeout},
+	{"upgrades", compileUpgrades},
 }
 
 // Effect is the compiled form of one TrafficPolicy field.
@@ -33,8 +33,8 @@ type Effect struct {
 	HasContent   bool                 // Config holds user content, which counts towards a route's size budget
 }
 
-// valueOff is the Value of an effect with Off set. Below format.SettingStates, readers of stored records depend on this
-// exact text.
+// valueOff is the Value of an Effect whose Off field is true. Records below the format level format.SettingStates do
+// not store Off, so their readers look for this exact text.
 const valueOff = "off"
 
 func offEffect(slot string) (*Effect, error) {

@@ -13,9 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// allowUpgrades allows HTTP upgrades to protocols other than WebSocket. Upgrade requests pass through the same filters
+// compileUpgrades allows HTTP upgrades to protocols other than WebSocket. Upgrade requests pass through the same filters
 // as other requests.
-func allowUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+func compileUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	if spec.Upgrades == nil {
 		return nil, nil
 	}
@@ -26,7 +26,8 @@ func allowUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error)
 		}
 	}
 	action := &routev3.RouteAction{}
-	// List every protocol, because a route with an empty list inherits its upgrades.
+	// List every protocol, including the disabled ones, because a route with an empty list would inherit the allowed
+	// upgrades instead of turning them off.
 	for _, protocol := range envoy.Upgrades {
 		action.UpgradeConfigs = append(action.UpgradeConfigs, &routev3.RouteAction_UpgradeConfig{
 			UpgradeType: protocol, Enabled: wrapperspb.Bool(slices.Contains(allowed, protocol))})

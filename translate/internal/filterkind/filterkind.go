@@ -1,8 +1,8 @@
 // Package filterkind describes each kind of filter that a route rule can have, in one table.
 //
-// The compiler, assembly and explanations all look filters up in this table, so that none of them wrongly assumes that
-// a new filter is harmless. No column has a default. A filter without a row is assumed to restrict access, and is not
-// allowed anywhere.
+// The compiler and the packages assemble and explain all look filters up in this table, so that none of them wrongly
+// assumes that a new filter is harmless. Each row must set its properties explicitly, because their zero values are not
+// valid. A filter without a row is assumed to restrict access, and is not allowed anywhere.
 package filterkind
 
 import (
@@ -25,15 +25,18 @@ type Kind struct {
 	Name   string // the filter type, the policy kind, or the name of the RouteFilter field
 	Source Source
 	Access Access
-	// Slot names the connection manager's HTTP filter that implements this kind, or is RouteSlot.
-	Slot   string
-	Routes Routes
-	Places Places
+	// Slot names the connection manager's HTTP filter that implements this kind. For a kind without such a filter, it
+	// is RouteSlot, policySlots or routerSlot.
+	Slot             string
+	AllowedRoutes    Routes
+	AllowedPositions Positions
 
-	// Runs is the type of Envoy filter that identifies this kind in a route slot. It is set only if Slot is RouteSlot.
-	Runs proto.Message
-	// Headers is set only if Slot is RouteSlot, because only such filters run among a request's access checks. A policy
-	// lists its headers in its own record, and a RequestHeaderModifier runs after all checks.
+	// EnvoyConfigType is an empty configuration of the Envoy filter that this kind puts into a route slot. KindInSlot
+	// recognizes the kind by that type. Runs is set only if Slot is RouteSlot.
+	EnvoyConfigType proto.Message
+	// Headers describes the request headers that the filter reads and sets during a request's access checks. It is set
+	// only if Slot is RouteSlot. Other kinds do not need it: a policy lists its headers in its own record, and a
+	// RequestHeaderModifier runs after all checks.
 	Headers *Headers
 	// IsSet and Compile are set only if Source is RouteFilter. Compile also returns a human-readable description.
 	IsSet   func(*v1alpha1.RouteFilterSpec) bool
@@ -84,12 +87,12 @@ const (
 	GRPCRoute
 )
 
-// Places is a set of positions in a route at which a filter can appear.
-type Places uint8
+// Positions is a set of positions in a route at which a filter can appear.
+type Positions uint8
 
 // The positions that can have filters.
 const (
-	Rule Places = 1 << iota
+	Rule Positions = 1 << iota
 	BackendRef
 )
 
@@ -128,8 +131,9 @@ func (s Spec) Sets() []string {
 	return nil
 }
 
-// MemberKind returns the table row for a field of a RouteFilter's spec. Records store that name in Setting.Field.
-func MemberKind(name string) Kind {
+// KindOfRouteFilterField returns the table row for the RouteFilter spec field with the given name, such as "cors".
+// Records store that name in Setting.Field.
+func KindOfRouteFilterField(name string) Kind {
 	return find(func(k Kind) bool { return k.Source == RouteFilter && k.Name == name })
 }
 
@@ -147,11 +151,11 @@ func (k Kind) Known() bool { return k.Name != "" }
 func (k Kind) MayRestrict() bool { return k.Access != Harmless }
 
 // CheckAllowed returns an error unless the filter is allowed in the given kind of route and at the given position.
-func (k Kind) CheckAllowed(route Routes, place Places) error {
+func (k Kind) CheckAllowed(route Routes, place Positions) error {
 	switch {
-	case k.Routes&route == 0:
+	case k.AllowedRoutes&route == 0:
 		return errors.New("this kind of route does not support it: remove it")
-	case k.Places&place != 0:
+	case k.AllowedPositions&place != 0:
 		return nil
 	case place == BackendRef && k.Name == record.AccessPolicy:
 		return errors.New("an AccessPolicy cannot apply to one backend: name it in the rule")

@@ -15,12 +15,12 @@ import (
 // KindInSlot returns the kind of the filter that a filter slot runs.
 func KindInSlot(slot *anypb.Any) Kind {
 	return find(func(k Kind) bool {
-		return k.Runs != nil && headerplan.Unpack(slot, k.Runs.ProtoReflect().New().Interface())
+		return k.EnvoyConfigType != nil && headerplan.Unpack(slot, k.EnvoyConfigType.ProtoReflect().New().Interface())
 	})
 }
 
-// CheckInSlot returns the headers that the filter in a slot reads and sets. An unknown filter is assumed to leave the
-// client's headers in place.
+// CheckInSlot returns a description of the headers that the filter in a slot reads and sets. An unknown filter is
+// assumed not to overwrite any header that the client sent.
 func CheckInSlot(slot *anypb.Any) headerplan.Check {
 	if k := KindInSlot(slot); k.Known() {
 		return k.Headers.InSlot(slot)

@@ -35,11 +35,11 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 		if open := unanswered(k); open != nil {
 			t.Errorf("the row of %s does not set %v", k.Name, open)
 		}
-		if k.Slot != RouteSlot && (k.Headers != nil || k.Runs != nil) {
+		if k.Slot != RouteSlot && (k.Headers != nil || k.EnvoyConfigType != nil) {
 			t.Errorf("%s takes no route slot, so nothing reads its Headers or Runs", k.Name)
 		}
 		for _, earlier := range table[:i] {
-			if k.Runs != nil && reflect.TypeOf(k.Runs) == reflect.TypeOf(earlier.Runs) {
+			if k.EnvoyConfigType != nil && reflect.TypeOf(k.EnvoyConfigType) == reflect.TypeOf(earlier.EnvoyConfigType) {
 				t.Errorf("the slots of %s and %s cannot be told apart", k.Name, earlier.Name)
 			}
 			if k.Source == RouteFilter && earlier.Source == RouteFilter && k.MayRestrict() && !earlier.MayRestrict() {
@@ -65,7 +65,7 @@ func TestTableAgreesWithRouteTypes(t *testing.T) {
 			}
 		}
 		slices.Sort(want)
-		for _, place := range []Places{Rule, BackendRef} {
+		for _, place := range []Positions{Rule, BackendRef} {
 			var got []string
 			for _, k := range table {
 				if k.Source == GatewayAPI && k.CheckAllowed(route, place) == nil {

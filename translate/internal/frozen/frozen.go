@@ -8,10 +8,11 @@ package frozen
 // of v0.4.0 show the message of ResolvedRefs only if they find this suffix.
 const SeeResolvedRefs = "; see ResolvedRefs"
 
-// MissingSection is the format of the text that a policy adds to its target's Access hash when it names a section that
-// does not exist. The arguments are the policy's name, and the target's kind, name and section. Users never see this
-// text, but released versions have hashed it. If the hash changed, the retained and rolled-back versions of the target
-// would no longer be served.
+// MissingSection is the format of a text that goes into the Access hash of a policy's target, if the policy's
+// sectionName names a listener or rule that does not exist. The arguments are the policy's name, the target's kind and
+// name, and the sectionName. Users never see this text, but earlier releases have hashed it. If the hash changed,
+// stored earlier versions of the target would no longer match it, and could not be served as a fallback or after a
+// rollback.
 const MissingSection = "nobody may enter, because AccessPolicy %s is for %s %s, section %s, which does not exist: " +
 	"correct its sectionName, or delete it"
 

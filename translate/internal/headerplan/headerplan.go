@@ -1,8 +1,8 @@
 // Package headerplan decides in which order a request's access checks run, and which client headers are removed before
 // them. Both decisions follow from the headers that each check reads and sets.
 //
-// Each check has an owner: the Gateway, a ListenerSet or a route. All checks of one owner run before the checks of the
-// next owner, whose header removals run in between. So no check sees the changes of a later owner.
+// Each check has an owner: the Gateway, a ListenerSet or a route. The owners take turns: first an owner's header
+// removals run, then all its checks, and then the next owner follows. So no check sees the changes of a later owner.
 package headerplan
 
 import (
@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The values of HeaderRead.Field for which the check verifies the header as input, instead of trusting it as a
-// statement about the client.
+// The values of HeaderRead.Field for headers that a check verifies, such as a token. A check trusts any other header
+// that it reads, as a statement about the client.
 const (
 	FieldToken        = "authentication.jwt.from"
 	FieldAPIKey       = "authentication.apiKey.from"
@@ -52,7 +52,7 @@ func (c Check) IdentityHeaders() []string {
 	return slices.DeleteFunc(slices.Clone(c.Sets), HoldsCredentials)
 }
 
-// Trusts reports whether the check trusts a header that it reads as a statement about the client.
+// Trusts reports whether the check accepts the header in r without verifying it, as a statement about the client.
 func (c Check) Trusts(r record.HeaderRead) bool {
 	if r.Field == FieldExternalAuth {
 		return !slices.Contains(c.Sets, r.Header)
@@ -60,8 +60,8 @@ func (c Check) Trusts(r record.HeaderRead) bool {
 	return r.Field != FieldToken && r.Field != FieldAPIKey
 }
 
-// readsHeader reports whether the check reads a header and trusts it, and whether it reads the header as input to
-// verify.
+// readsHeader reports how the check reads a header: trusting is true if it accepts the value without verification, and
+// input is true if it verifies the value. Both are false if it does not read the header.
 func (c Check) readsHeader(header string) (trusting, input bool) {
 	for _, r := range c.Reads {
 		if r.Header == header {
@@ -71,9 +71,9 @@ func (c Check) readsHeader(header string) (trusting, input bool) {
 	return trusting, input
 }
 
-// Order sorts the policies of one owner so that each policy comes after the policies that set a header it trusts.
-// Independent policies, and policies in a cycle, keep their order.
-func Order[T any](policies []T, check func(T) Check) []T {
+// SortByHeaderDependencies sorts the policies of one Gateway, ListenerSet or route. A policy that trusts a header comes
+// after the policies that set that header. Independent policies, and policies in a cycle, keep their order.
+func SortByHeaderDependencies[T any](policies []T, check func(T) Check) []T {
 	if len(policies) < 2 {
 		return policies
 	}
@@ -83,15 +83,15 @@ func Order[T any](policies []T, check func(T) Check) []T {
 	}
 	out := make([]T, 0, len(policies))
 	for len(left) > 0 {
-		next := firstReady(checks)
+		next := firstIndependentCheck(checks)
 		out = append(out, left[next])
 		left, checks = slices.Delete(left, next, next+1), slices.Delete(checks, next, next+1)
 	}
 	return out
 }
 
-// firstReady returns the index of the first check that trusts no header set by another check, or 0 if there is none.
-func firstReady(checks []Check) int {
+// firstIndependentCheck returns the index of the first check that trusts no header set by another check, or 0 if there is none.
+func firstIndependentCheck(checks []Check) int {
 	for i, c := range checks {
 		setsForIt := func(other Check) bool {
 			return slices.ContainsFunc(other.IdentityHeaders(), func(h string) bool {
@@ -106,15 +106,18 @@ func firstReady(checks []Check) int {
 	return 0
 }
 
-// HeadersToRemove returns the sorted headers to remove before the checks of one owner, because a client could forge
-// them. claimed lists the identity headers that any of the owner's checks sets, including checks for other requests. A
-// header is kept if the first check that uses it overwrites the client's value anyway, or needs that value as input.
-func HeadersToRemove(claimed []string, checks []Check) []string {
-	out := slices.DeleteFunc(slices.Clone(claimed), func(h string) bool {
+// HeadersToRemove returns the sorted request headers that a client could forge, and that must be removed before the
+// given checks run. The checks belong to one Gateway, ListenerSet or route. The first parameter lists the candidates:
+// the identity headers that any check of that object sets, even a check for other requests. A header is not removed if
+// the first check that uses it overwrites the client's value anyway, or verifies that value.
+func HeadersToRemove(identityHeaders []string, checks []Check) []string {
+	out := slices.DeleteFunc(slices.Clone(identityHeaders), func(h string) bool {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return slices.Contains(c.Sets, h) }) {
 			return false
 		}
-		// A check in Report mode must not see a forged value, nor cause another check's input to be removed.
+		// Checks in Report mode are treated specially. If one trusts the header, remove it even though a later check
+		// overwrites it, so that the report is not based on a forged value. But keep the header if an enforced check
+		// must verify it.
 		reported := false
 		for _, c := range checks {
 			switch trusting, input := c.readsHeader(h); {
@@ -132,8 +135,8 @@ func HeadersToRemove(claimed []string, checks []Check) []string {
 	return slices.Compact(out)
 }
 
-// ExceptSetBy returns forged without the headers that the checks of earlier owners set. The values of those headers do
-// not come from the client.
+// ExceptSetBy returns the header names in forged, minus those that the earlier checks set. An earlier check has
+// supplied those values, so they do not come from the client and must not be removed.
 func ExceptSetBy(forged []string, earlier []Check) []string {
 	return slices.DeleteFunc(slices.Clone(forged), func(h string) bool {
 		return slices.ContainsFunc(earlier, func(c Check) bool { return slices.Contains(c.Sets, h) })

@@ -19,11 +19,11 @@ import (
 
 // This file reads checks from the configuration of Envoy's filter slots, and adds header removals to it.
 
-// removalFilter is the name of the filter that PrependRemoval adds.
-const removalFilter = "forged"
+// removalFilterName is the name of the filter that PrependRemoval adds.
+const removalFilterName = "forged"
 
-// filtersOf returns the filters that a slot runs by default, for requests that match none of its conditions.
-func filtersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
+// defaultFiltersOf returns the filters that a slot runs by default, for requests that match none of its conditions.
+func defaultFiltersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 	var config compositev3.CompositePerRoute
 	var action compositev3.ExecuteFilterAction
 	if slot.UnmarshalTo(&config) != nil ||
@@ -33,16 +33,17 @@ func filtersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 	return action.GetFilterChain().GetTypedConfig()
 }
 
-// Unpack unmarshals the slot's first filter of the same type as into, and reports whether there is such a filter.
+// Unpack finds the first filter in a slot whose configuration has the type of the given message, and unmarshals it into
+// that message. It reports whether it found one.
 func Unpack(slot *anypb.Any, into proto.Message) bool {
-	return slices.ContainsFunc(filtersOf(slot),
+	return slices.ContainsFunc(defaultFiltersOf(slot),
 		func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
 }
 
 // ExternalAuthCheck returns the Check for a slot configuration that envoy.Authorize has built.
 func ExternalAuthCheck(slot *anypb.Any) Check {
 	out := Check{Name: "an ExternalAuth filter", KeepsClientValue: true}
-	for _, f := range filtersOf(slot) {
+	for _, f := range defaultFiltersOf(slot) {
 		var ask authzv3.ExtAuthz
 		if f.TypedConfig.UnmarshalTo(&ask) != nil {
 			continue
@@ -64,8 +65,8 @@ func ExternalAuthCheck(slot *anypb.Any) Check {
 
 // Fingerprint returns a string that identifies the checks in a slot. It ignores removals that PrependRemoval has added.
 func Fingerprint(slot *anypb.Any) (out string) {
-	for _, f := range filtersOf(slot) {
-		if f.Name != removalFilter {
+	for _, f := range defaultFiltersOf(slot) {
+		if f.Name != removalFilterName {
 			out += string(f.TypedConfig.GetValue())
 		}
 	}
@@ -81,10 +82,11 @@ func removedHeaders(all *headermutationv3.Mutations) (out []string) {
 	return out
 }
 
-// RemovedInSlot returns the headers that a slot removes first, if envoy.RemoveInSlot or PrependRemoval has built it.
+// RemovedInSlot returns the request headers that a slot removes before it runs any other filter. It recognizes only
+// slots that envoy.RemoveInSlot or PrependRemoval has built.
 func RemovedInSlot(slot *anypb.Any) []string {
 	var removal headermutationv3.HeaderMutation
-	if all := filtersOf(slot); len(all) == 0 || len(all) > 1 && all[0].Name != removalFilter ||
+	if all := defaultFiltersOf(slot); len(all) == 0 || len(all) > 1 && all[0].Name != removalFilterName ||
 		all[0].TypedConfig.UnmarshalTo(&removal) != nil {
 		return nil
 	}
@@ -99,7 +101,7 @@ func RemovedInRoute(r *routev3.Route) []string {
 		return removedHeaders(config.Mutations)
 	}
 	slot := r.TypedPerFilterConfig[removalSlot(r)]
-	if all := filtersOf(slot); len(all) == 0 || all[0].Name != removalFilter {
+	if all := defaultFiltersOf(slot); len(all) == 0 || all[0].Name != removalFilterName {
 		return nil
 	}
 	return RemovedInSlot(slot)
@@ -114,9 +116,10 @@ func removalSlot(r *routev3.Route) string {
 	return envoy.RouteSlot(0)
 }
 
-// PostponeRemovals moves a route's header removals after the checks of its listener, and keeps the headers that those
-// checks set. A compiled route has its removals in envoy.HeadersFilter, which is cheaper but runs among the listener's
-// slots.
+// PostponeRemovals makes a route remove its forgeable headers only after the access checks of its listener have run. It
+// does not remove the headers that those checks set. The compiler puts the removals into envoy.HeadersFilter, which is
+// cheaper than a route slot but runs before the listener's checks have finished, so PostponeRemovals moves them into a
+// route slot.
 func PostponeRemovals(r *routev3.Route, listener []Check) error {
 	var config headermutationv3.HeaderMutationPerRoute
 	if r.TypedPerFilterConfig[envoy.HeadersFilter].UnmarshalTo(&config) != nil ||
@@ -150,7 +153,7 @@ func PrependRemoval(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	if err != nil {
 		return nil, err
 	}
-	first := filtersOf(removal)[0].TypedConfig
+	first := defaultFiltersOf(removal)[0].TypedConfig
 	config := compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{}}
 	if slot != nil {
 		if err := slot.UnmarshalTo(&config); err != nil {
@@ -159,7 +162,7 @@ func PrependRemoval(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	}
 	if config.Matcher.OnNoMatch == nil {
 		config.Matcher.OnNoMatch = &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-			Action: &xdscorev3.TypedExtensionConfig{Name: removalFilter}}}
+			Action: &xdscorev3.TypedExtensionConfig{Name: removalFilterName}}}
 	}
 	actions := []*xdsmatcherv3.Matcher_OnMatch{config.Matcher.OnNoMatch}
 	for _, m := range config.Matcher.GetMatcherList().GetMatchers() {
@@ -169,7 +172,7 @@ func PrependRemoval(slot *anypb.Any, names []string) (*anypb.Any, error) {
 		var run compositev3.ExecuteFilterAction
 		_ = a.GetAction().TypedConfig.UnmarshalTo(&run) // An action of another type has no filters.
 		filters := slices.Insert(run.GetFilterChain().GetTypedConfig(), 0,
-			&corev3.TypedExtensionConfig{Name: removalFilter, TypedConfig: first})
+			&corev3.TypedExtensionConfig{Name: removalFilterName, TypedConfig: first})
 		run.FilterChain = &compositev3.FilterChainConfiguration{TypedConfig: filters}
 		if a.GetAction().TypedConfig, err = envoy.Any(&run); err != nil {
 			return nil, err

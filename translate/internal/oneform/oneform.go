@@ -14,8 +14,9 @@ const (
 	// Method matches a method without lower-case letters. Many frameworks treat post as POST, which would bypass a
 	// match on the method.
 	Method = `[!-@A-Z\[-\x60|~]+`
-	// Host matches a name or an IP address, with an optional port. Envoy has already removed one trailing dot. Backends
-	// treat admin.example:1:2 and admin.example.. as admin.example, but Envoy would have used another host's routes.
+	// Host matches a name or an IP address, with an optional port. Envoy has already removed one trailing dot. Other
+	// forms are ambiguous: backends treat "admin.example:1:2" and "admin.example.." as admin.example, while Envoy would
+	// apply another host's routes and policies to them.
 	Host = `(?:[-\w.~*]*[-\w~*]|\[[-\w.:%]+\])?(?::\d*)?`
 )
 
@@ -28,15 +29,15 @@ const WebSocket = "websocket"
 // addresses also denies UnknownClient.
 var UnknownClient = netip.IPv4Unspecified()
 
-var isMethod, isHost = regexp.MustCompile(`^` + Method + `$`), regexp.MustCompile(`^` + Host + `$`)
+var methodPattern, hostPattern = regexp.MustCompile(`^` + Method + `$`), regexp.MustCompile(`^` + Host + `$`)
 
 // WhyAmbiguous returns the reason for which a Gateway rejects a request before any route or policy sees it, or "" if
 // the request is unambiguous. upgrade is the protocol in the Upgrade header, if any.
 func WhyAmbiguous(method, host, upgrade string) string {
 	switch {
-	case !isMethod.MatchString(method):
+	case !methodPattern.MatchString(method):
 		return "the method has small letters, and a backend may take it for another one"
-	case !isHost.MatchString(host):
+	case !hostPattern.MatchString(host):
 		return "the host is no name or address with an optional port"
 	case upgrade != "" && method != "GET" && (method != "POST" || strings.EqualFold(upgrade, WebSocket)):
 		return "an upgrade to " + upgrade + " cannot begin with " + method

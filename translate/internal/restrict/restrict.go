@@ -1,10 +1,11 @@
-// Package restrict decides which compiled matches restrict access, and builds fail-closed replacements for them that
-// Envoy always accepts.
+// Package restrict decides which compiled route matches restrict access, and builds fail-closed replacements for them
+// that Envoy always accepts.
 //
 // If a match is omitted, its requests fall through to the next match, which may lack the restriction. So when the
-// compiler or assembly cannot serve a restricting match, it serves the result of Close instead. Restricts inspects the
-// Envoy route itself, so it needs no list of features to cover everything that runs in a filter slot or denies
-// requests.
+// compiler or package assemble cannot serve a restricting match, it serves the result of Close instead.
+//
+// The function Restricts inspects the compiled Envoy route instead of consulting a list of features. It therefore
+// covers everything that runs in a filter slot or denies requests.
 package restrict
 
 import (
@@ -79,21 +80,21 @@ func LacksRestrictions(earlier, newest *record.Route) bool {
 	return slices.ContainsFunc(restrictionIDs(newest), func(id string) bool { return !slices.Contains(had, id) })
 }
 
-// Close returns a fail-closed replacement for m. It answers 500 to all requests that m matches, and possibly to more.
-func Close(m *record.Match) record.Match {
+// FailClosed returns a fail-closed replacement for m. It answers 500 to all requests that m matches, and possibly to more.
+func FailClosed(m *record.Match) record.Match {
 	route := decodeRoute(m)
 	return FailClosedMatch(route.Name, m.Sort, route.Match)
 }
 
-// CloseAll applies Close to each match, and drops duplicate results.
-func CloseAll(matches []record.Match) (out []record.Match) {
+// FailClosedAll applies Close to each match, and drops duplicate results.
+func FailClosedAll(matches []record.Match) (out []record.Match) {
 	type matchKey struct {
 		record.SortKey
 		restriction string
 	}
 	seen := map[matchKey]bool{}
 	for i := range matches {
-		m := Close(&matches[i])
+		m := FailClosed(&matches[i])
 		if c := (matchKey{m.Sort, restrictionID(decodeRoute(&m))}); !seen[c] {
 			seen[c], out = true, append(out, m)
 		}
@@ -153,8 +154,8 @@ func hasTopLevelAlternation(expr string) bool {
 	if !strings.Contains(expr, "|") {
 		return false
 	}
-	for rest := escapesAndClasses.ReplaceAllString(expr, ""); ; {
-		shorter := innerGroups.ReplaceAllString(rest, "")
+	for rest := escapeOrClassPattern.ReplaceAllString(expr, ""); ; {
+		shorter := innermostGroupPattern.ReplaceAllString(rest, "")
 		if shorter == rest {
 			return strings.Contains(rest, "|")
 		}
@@ -165,7 +166,7 @@ func hasTopLevelAlternation(expr string) bool {
 var (
 	// optionalQuantifier matches a quantifier that may make the preceding character optional. Flags and empty \Q\E
 	// quotations may come before the quantifier.
-	optionalQuantifier = regexp.MustCompile(`^(\(\?[-a-zA-Z]*\)|\\Q\\E|\+)*[*?{]`)
-	escapesAndClasses  = regexp.MustCompile(`(?s)\\Q.*?\\E|\\.|\[\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]`)
-	innerGroups        = regexp.MustCompile(`\([^()]*\)`)
+	optionalQuantifier    = regexp.MustCompile(`^(\(\?[-a-zA-Z]*\)|\\Q\\E|\+)*[*?{]`)
+	escapeOrClassPattern  = regexp.MustCompile(`(?s)\\Q.*?\\E|\\.|\[\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]`)
+	innermostGroupPattern = regexp.MustCompile(`\([^()]*\)`)
 )

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// FullScan is the cost of scanning the largest allowed request head once, at one step per byte.
-	FullScan = 96 << 10
-	// slowStepCost is the cost in steps of one byte at one position when RE2 runs without an automaton.
+	// FullScanCost is the cost of scanning the largest allowed request head once, at one step per byte.
+	FullScanCost = 96 << 10
+	// slowStepCost is the cost, in automaton steps, of testing one input byte against one position in the expression
+	// when RE2 runs without an automaton.
 	slowStepCost = 8
 	// maxAutomatonSize is the size in bytes up to which an automaton counts as small. RE2's cache holds more than twice
 	// as much.
 	maxAutomatonSize = 1 << 20
-	// maxEffort limits the total work of a Meter to about 30 ms.
+	// maxEffort limits the work that one Meter spends on building automata. It amounts to about 30 ms.
 	maxEffort = 2_000_000
 )
 
@@ -35,7 +36,7 @@ type Meter struct{ effort int }
 func (m *Meter) MatchCost(expr string) (steps int, prefix string) {
 	re, prog := compile(expr)
 	if prog == nil {
-		return FullScan, ""
+		return FullScanCost, ""
 	}
 	prefix, _ = literalPrefix(re)
 	width, small := m.buildAutomaton(prog)
@@ -51,7 +52,7 @@ func (m *Meter) MatchCost(expr string) (steps int, prefix string) {
 func (m *Meter) RewriteCost(expr string) (steps int) {
 	re, prog := compile(expr)
 	if prog == nil {
-		return FullScan
+		return FullScanCost
 	}
 	width, _ := m.buildAutomaton(prog)
 	return maxInputLength(re) * width * slowStepCost
@@ -86,11 +87,11 @@ func maxInputLength(re *syntax.Regexp) (n int) {
 	case re.Op == syntax.OpCharClass || re.Op == syntax.OpAnyChar || re.Op == syntax.OpAnyCharNotNL:
 		return 1
 	case re.Op == syntax.OpStar || re.Op == syntax.OpPlus || re.Op == syntax.OpRepeat && re.Max < 0:
-		return FullScan
+		return FullScanCost
 	case re.Op == syntax.OpRepeat:
 		n *= re.Max
 	}
-	return min(n, FullScan)
+	return min(n, FullScanCost)
 }
 
 // literalPrefix returns the text that all matches begin with, and whether that text is the whole match.
@@ -113,14 +114,16 @@ func literalPrefix(re *syntax.Regexp) (prefix string, whole bool) {
 	return "", false
 }
 
-// state is a state of the automaton.
-type state struct {
+// automatonState is a state of the automaton.
+type automatonState struct {
 	next     []uint32 // the instructions that follow the last byte
-	lastByte rune     // represents the last byte in assertions; -1 at the start of the text
+	lastByte rune     // stands for the previous byte in assertions such as \b; -1 at the start of the text
 }
 
-// buildAutomaton builds the automaton of a program. It returns the largest number of positions that are active at once,
-// and whether the automaton is small. If the automaton is not small, width is the total number of positions.
+// buildAutomaton builds the deterministic automaton of a program in order to measure it. A position is an instruction
+// that consumes a byte. If the automaton fits into maxAutomatonSize, small is true, and width is the largest number of
+// positions that are active at once. If it does not fit, or the Meter exceeds maxEffort, width is the total number of
+// positions.
 func (m *Meter) buildAutomaton(prog *syntax.Prog) (width int, small bool) {
 	positions, asserts := countPositions(prog)
 	m.effort += len(prog.Inst)
@@ -128,9 +131,9 @@ func (m *Meter) buildAutomaton(prog *syntax.Prog) (width int, small bool) {
 		return positions, false
 	}
 	bytes := m.byteClasses(prog, asserts)
-	w := walker{prog: prog, visited: make([]int, len(prog.Inst))}
+	w := programSimulator{prog: prog, visited: make([]int, len(prog.Inst))}
 	seen, size := map[string]bool{}, 0
-	for todo := []state{{[]uint32{uint32(prog.Start)}, -1}}; len(todo) > 0; todo = todo[1:] {
+	for todo := []automatonState{{[]uint32{uint32(prog.Start)}, -1}}; len(todo) > 0; todo = todo[1:] {
 		for _, b := range bytes {
 			to, active := w.step(todo[0], b)
 			if !asserts {
@@ -212,7 +215,7 @@ func (m *Meter) byteClasses(prog *syntax.Prog, asserts bool) (out []rune) {
 	return out
 }
 
-func (s state) key() string {
+func (s automatonState) key() string {
 	key := []byte{byte(s.lastByte)}
 	for _, pc := range s.next {
 		key = binary.AppendUvarint(key, uint64(pc))
@@ -221,7 +224,7 @@ func (s state) key() string {
 }
 
 // A walker simulates a program, one byte at a time.
-type walker struct {
+type programSimulator struct {
 	prog    *syntax.Prog
 	visited []int // for each instruction, the last round that reached it
 	round   int
@@ -230,7 +233,7 @@ type walker struct {
 }
 
 // step returns the state after byte b, and the number of positions that examined b.
-func (w *walker) step(from state, b rune) (to state, active int) {
+func (w *programSimulator) step(from automatonState, b rune) (to automatonState, active int) {
 	context := syntax.EmptyOpContext(from.lastByte, b)
 	w.round, w.effort, w.stack = w.round+1, 0, append(w.stack[:0], from.next...)
 	for len(w.stack) > 0 {
@@ -254,5 +257,5 @@ func (w *walker) step(from state, b rune) (to state, active int) {
 		}
 	}
 	slices.Sort(to.next)
-	return state{slices.Compact(to.next), assertionClass(b)}, active
+	return automatonState{slices.Compact(to.next), assertionClass(b)}, active
 }

@@ -2,8 +2,9 @@
 //
 // raft-wal's own store for that file has no checksum: it panics on a damaged page, and returns a damaged term or vote
 // as if it were valid. This package uses the same layout, and adds a checksum and the ID of the transaction that wrote
-// the checksum. Both are stored in the sequence numbers of the two buckets. Earlier releases do not update them, so the
-// checksum is verified only if its transaction is the newest.
+// the checksum. Both are stored in the sequence numbers of the two bbolt buckets. Earlier Fleetgate releases write the
+// file without updating either value, so the checksum is verified only if the stored ID is that of the newest
+// transaction.
 package logmeta
 
 import (
@@ -27,9 +28,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// buckets lists the file's buckets. The sequence number of the first holds the checksum, and the sequence number of the
+// bucketNames lists the file's buckets. The sequence number of the first holds the checksum, and the sequence number of the
 // second holds the transaction ID.
-var buckets = []string{metadb.StableBucket, metadb.MetaBucket}
+var bucketNames = []string{metadb.StableBucket, metadb.MetaBucket}
 
 // Store implements types.MetaStore. It returns boltfile.ErrDamaged for a damaged file.
 type Store struct {
@@ -43,7 +44,7 @@ type Store struct {
 func Check(dir string) error {
 	f, err := os.Open(filepath.Join(dir, metadb.FileName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return checkNoLog(dir)
+		return checkNoLogSegments(dir)
 	}
 	if err != nil {
 		return err
@@ -52,9 +53,9 @@ func Check(dir string) error {
 	return checkFile(f)
 }
 
-// checkNoLog is for a directory without wal-meta.db. It returns an error if the directory has log segments, because
+// checkNoLogSegments is for a directory without wal-meta.db. It returns an error if the directory has log segments, because
 // their term and vote are then lost.
-func checkNoLog(dir string) error {
+func checkNoLogSegments(dir string) error {
 	entries, _ := os.ReadDir(dir) // An unreadable directory is reported when the log is opened.
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == ".wal" }) {
 		return boltfile.Damagef("%s is missing", filepath.Join(dir, metadb.FileName))
@@ -84,7 +85,7 @@ func checkContents(f io.ReaderAt) error {
 	switch {
 	case err != nil:
 		return err
-	case !slices.Equal(names, buckets):
+	case !slices.Equal(names, bucketNames):
 		return boltfile.Damagef("it has the buckets %q", names)
 	case sequences[1] == tree.Tx && sequences[0] != sum.Sum64():
 		return boltfile.Damagef("it does not match its checksum")
@@ -135,7 +136,7 @@ func (s *Store) Load(dir string) (state types.PersistentState, err error) {
 func (s *Store) open(dir string) (err error) {
 	path := filepath.Join(dir, metadb.FileName)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		if err := checkNoLog(dir); err != nil {
+		if err := checkNoLogSegments(dir); err != nil {
 			return err
 		}
 		var creator metadb.BoltMetaDB // it creates the file atomically
@@ -197,13 +198,13 @@ func (s *Store) put(bucket string, key, value []byte) error {
 // writeChecksum stores the checksum and the transaction ID. It must be the last change in a transaction.
 func writeChecksum(tx *bolt.Tx) error {
 	sum := fnv.New64a()
-	for _, name := range buckets {
+	for _, name := range bucketNames {
 		if err := tx.Bucket([]byte(name)).ForEach(checksumVisitor(sum, name)); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(tx.Bucket([]byte(buckets[0])).SetSequence(sum.Sum64()),
-		tx.Bucket([]byte(buckets[1])).SetSequence(uint64(tx.ID()))) //nolint:gosec // it is positive
+	return cmp.Or(tx.Bucket([]byte(bucketNames[0])).SetSequence(sum.Sum64()),
+		tx.Bucket([]byte(bucketNames[1])).SetSequence(uint64(tx.ID()))) //nolint:gosec // it is positive
 }
 
 // Close implements io.Closer.

@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// maxFrame is the maximum size in bytes of a handshakeRequest and of its answer.
-const maxFrame = 4 << 10
+// maxFrameBytes is the maximum size in bytes of a handshakeRequest and of its answer.
+const maxFrameBytes = 4 << 10
 
 func writeFrame(w io.Writer, v any) error {
 	raw, err := json.Marshal(v)
@@ -25,8 +25,8 @@ func readFrame(r io.Reader, v any) error {
 		return err
 	}
 	size := binary.BigEndian.Uint16(n[:])
-	if size > maxFrame {
-		return fmt.Errorf("handshake message of %d bytes: the limit is %d", size, maxFrame)
+	if size > maxFrameBytes {
+		return fmt.Errorf("handshake message of %d bytes: the limit is %d", size, maxFrameBytes)
 	}
 	raw := make([]byte, size)
 	if _, err := io.ReadFull(r, raw); err != nil {

@@ -39,7 +39,7 @@ func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) 
 	l.pendingCalls.Add(1)
 	defer l.pendingCalls.Add(-1)
 	l.watchLiveness()
-	a := new(CallAnswer) // net/rpc may still write to a after ctx is done.
+	a := new(CallAnswer) // net/rpc may still write to this answer after ctx is done.
 	call := l.client.Go(serviceName+".Call", r, a, make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:

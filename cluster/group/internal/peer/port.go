@@ -38,7 +38,7 @@ type handshakeRequest struct {
 // Self holds this replica's identity, and the settings with which it connects to its peers.
 type Self struct {
 	ID      string
-	Address string        // host:port#incarnation; empty if the replica does not listen
+	Address string        // host:port#incarnation, where the last part identifies the disk; empty if not listening
 	Cluster func() string // returns the name of the replica's group, or "" if it is not known yet
 	Certs   *pki.Source
 	Network Network
@@ -49,9 +49,9 @@ type Self struct {
 // separates Raft connections from calls.
 type Port struct {
 	Self
-	listener net.Listener
-	raft     *ConnQueue
-	rpc      *ConnQueue
+	listener  net.Listener
+	raftConns *ConnQueue
+	rpcConns  *ConnQueue
 
 	mu         sync.Mutex
 	conns      map[net.Conn]bool // the accepted connections that are still open
@@ -71,13 +71,13 @@ func Listen(self Self, address string) (*Port, error) {
 		return nil, fmt.Errorf("listening for peers on %s: %w: choose an address of this machine", address, err)
 	}
 	p := &Port{Self: self, listener: l, conns: map[net.Conn]bool{}}
-	p.raft, p.rpc = NewConnQueue(self.Address), NewConnQueue(self.Address)
+	p.raftConns, p.rpcConns = NewConnQueue(self.Address), NewConnQueue(self.Address)
 	p.work.Go(p.accept)
 	return p, nil
 }
 
 // Raft returns the listener of the Raft connections that have passed the handshake.
-func (p *Port) Raft() net.Listener { return p.raft }
+func (p *Port) Raft() net.Listener { return p.raftConns }
 
 func (p *Port) accept() {
 	for {
@@ -126,9 +126,9 @@ func (p *Port) admitConn(raw net.Conn) {
 		_ = c.Close()
 		return
 	}
-	to := p.rpc
+	to := p.rpcConns
 	if c.ConnectionState().NegotiatedProtocol == protocolRaft {
-		to = p.raft
+		to = p.raftConns
 	}
 	if !to.Put(c) {
 		_ = c.Close()
@@ -268,8 +268,8 @@ func (p *Port) Close() error {
 	for _, c := range open {
 		_ = c.Close()
 	}
-	_ = p.raft.Close()
-	_ = p.rpc.Close()
+	_ = p.raftConns.Close()
+	_ = p.rpcConns.Close()
 	p.work.Wait()
 	return err
 }
@@ -294,7 +294,7 @@ type ConnQueue struct {
 	addr  namedAddr
 }
 
-// NewConnQueue returns an empty Queue whose Addr is addr.
+// NewConnQueue returns an empty ConnQueue whose Addr is addr.
 func NewConnQueue(addr string) *ConnQueue {
 	return &ConnQueue{conns: make(chan net.Conn), done: make(chan struct{}), addr: namedAddr(addr)}
 }

@@ -17,11 +17,12 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// Handler answers a call from another replica, whose ID is from. A handler may run twice for one call, and must
-// tolerate that.
+// Handler answers a call from another replica, and receives that replica's ID. A handler may run twice for one call,
+// and must tolerate that.
 type Handler func(ctx context.Context, from string, body []byte) ([]byte, error)
 
-// CallRequest is a call to another replica. Cluster and To have the same purpose as in a handshakeRequest.
+// CallRequest is a call to another replica. Cluster names the caller's group, and To the replica that the caller
+// expects to reach. The receiver rejects the call if they do not match its own.
 type CallRequest struct {
 	Name    string
 	Cluster string
@@ -42,11 +43,11 @@ const (
 	errorOther    = "other"
 )
 
-// MaxBody and maxAnswer are the maximum sizes in bytes of a request body and of an answer body. One answer may hold the
+// MaxBody and maxAnswerBytes are the maximum sizes in bytes of a request body and of an answer body. One answer may hold the
 // leader's data about a hundred thousand routes.
 const (
-	MaxBody   = 16 << 20
-	maxAnswer = 256 << 20
+	MaxBody        = 16 << 20
+	maxAnswerBytes = 256 << 20
 )
 
 // Calls that a replica makes before it is a member.
@@ -90,7 +91,7 @@ func NewCaller(p *Port) *Caller {
 	c := NewClient(p.Self)
 	c.work.Go(func() {
 		for {
-			conn, err := p.rpc.Accept()
+			conn, err := p.rpcConns.Accept()
 			if err != nil { // the port is closed
 				return
 			}
@@ -145,8 +146,8 @@ func (s *service) Call(r CallRequest, a *CallAnswer) error {
 		return nil
 	}
 	out, err := s.c.runHandler(r)
-	if err == nil && len(out) > maxAnswer {
-		err = fmt.Errorf("the answer exceeds %d bytes: request less", maxAnswer)
+	if err == nil && len(out) > maxAnswerBytes {
+		err = fmt.Errorf("the answer exceeds %d bytes: request less", maxAnswerBytes)
 	}
 	a.Body = out
 	if err != nil {
@@ -210,7 +211,7 @@ func (c *Caller) rejectReason(r CallRequest, cert *x509.Certificate) string {
 	return CertificateMismatch(cert, r.From)
 }
 
-// Call calls the replica at hostport. Unless to is "", the replica must have that ID.
+// Call makes the named call to the replica at hostport. If a replica ID is given, the replica must have that ID.
 func (c *Caller) Call(ctx context.Context, hostport, to, name string, body []byte) ([]byte, error) {
 	if len(body) > MaxBody {
 		return nil, fmt.Errorf("call %s to %s: %d bytes: the limit is %d", name, hostport, len(body), MaxBody)

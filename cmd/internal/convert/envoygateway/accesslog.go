@@ -12,16 +12,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// accessLog returns the accessLog field of an EnvoyFleet, or nil for the default. It uses the first sink that can be
+// convertAccessLog returns the convertAccessLog field of an EnvoyFleet, or nil for the default. It uses the first sink that can be
 // converted.
-func (c *converter) accessLog(f field) (out Map) {
-	if f.at("disable").take() == true {
-		f.take()
+func (c *converter) convertAccessLog(f field) (out Map) {
+	if f.at("disable").takeValue() == true {
+		f.takeValue()
 		return Map{"type": "Off"}
 	}
 	const remedy = "a fleet has one access log of requests, on standard output or for an OTLP collector without TLS"
 	for _, setting := range f.at("settings").items() {
-		if out != nil || !slices.Contains([]string{"", "Route"}, setting.at("type").peek()) {
+		if out != nil || !slices.Contains([]string{"", "Route"}, setting.at("type").peekText()) {
 			setting.markLost(remedy)
 			continue
 		}
@@ -31,7 +31,7 @@ func (c *converter) accessLog(f field) (out Map) {
 		}
 		for _, sink := range sinks {
 			if out == nil {
-				out = c.logSink(sink, setting.at("format.type").peek())
+				out = c.convertLogSink(sink, setting.at("format.type").peekText())
 				if out != nil {
 					continue
 				}
@@ -44,16 +44,16 @@ func (c *converter) accessLog(f field) (out Map) {
 		}
 		setting.at("type").markDifferent("requests that no route matches are logged too")
 		setting.at("matches").markLost("all requests are logged. Filter them where the logs are collected")
-		out = mergeMaps(out, logFormat(setting.at("format"), out["type"] == "Text"))
+		out = mergeMaps(out, convertLogFormat(setting.at("format"), out["type"] == "Text"))
 	}
 	return out
 }
 
-// logSink returns the type and the collector of an access log, or nil if Fleetgate does not support the sink.
-func (c *converter) logSink(sink field, format string) Map {
-	if path := sink.at("file.path"); path.peek() == "/dev/stdout" || path.peek() == "/dev/stderr" {
-		sink.take()
-		if path.peek() == "/dev/stderr" {
+// convertLogSink returns the type and the collector of an access log, or nil if Fleetgate does not support the sink.
+func (c *converter) convertLogSink(sink field, format string) Map {
+	if path := sink.at("file.path"); path.peekText() == "/dev/stdout" || path.peekText() == "/dev/stderr" {
+		sink.takeValue()
+		if path.peekText() == "/dev/stderr" {
 			sink.markDifferent("the log goes to standard output")
 		}
 		return Map{"type": cmp.Or(format, "JSON")}
@@ -61,19 +61,19 @@ func (c *converter) logSink(sink field, format string) Map {
 	if !sink.at("openTelemetry").isSet() {
 		return nil
 	}
-	b := c.collector(sink.at("openTelemetry"))
-	if b == nil || b.usesTLS || c.tlsValidationOf(b.ref) != nil {
+	b := c.resolveCollector(sink.at("openTelemetry"))
+	if b == nil || b.usesTLS || c.tlsValidationOf(b.objectRef) != nil {
 		return nil
 	}
-	sink.at("type").take()
+	sink.at("type").takeValue()
 	host := cmp.Or(b.hostname, b.name+"."+b.namespace+".svc.cluster.local")
 	return Map{"type": "OTLP",
 		"collector": net.JoinHostPort(host, cmp.Or(text(b.port), text(valueAt(b.xBackendSpec, "port", "number"))))}
 }
 
-// logFormat returns the format string of a text log, or the fields of a structured log.
-func logFormat(f field, isText bool) Map {
-	f.at("type").take()
+// convertLogFormat returns the format string of a text log, or the fields of a structured log.
+func convertLogFormat(f field, isText bool) Map {
+	f.at("type").takeValue()
 	if isText {
 		f.at("json").markNoEffect("the log is text")
 		return compact(Map{"format": withKnownOperators(f.at("text"))})
@@ -81,29 +81,30 @@ func logFormat(f field, isText bool) Map {
 	f.at("text").markLost("only a log on standard output can be text. Write its values as json")
 	fields := Map{}
 	for name, value := range f.at("json").entries() {
-		if format := withKnownOperators(value); format != missingValue || value.peek() == missingValue {
+		if format := withKnownOperators(value); format != missingValuePlaceholder || value.peekText() == missingValuePlaceholder {
 			fields[name] = format
 		}
 	}
 	return compact(Map{"fields": compactOrNil(fields)})
 }
 
-// missingValue is the placeholder that Envoy logs for an unavailable value.
-const missingValue = "-"
+// missingValuePlaceholder is the placeholder that Envoy logs for an unavailable value.
+const missingValuePlaceholder = "-"
 
-// commandOperator matches an Envoy command operator or an escaped percent sign.
-var commandOperator = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
+// commandOperatorPattern matches an Envoy command operator or an escaped percent sign.
+var commandOperatorPattern = regexp.MustCompile(`%%|%[A-Z0-9_]+(?:\(.*?\))?(?::[0-9]+)?%`)
 
-// withKnownOperators returns the format string in f, with the operators that Fleetgate rejects replaced.
+// withKnownOperators returns the log format string in f, after replacing the command operators that Fleetgate rejects
+// or that read Envoy Gateway's route metadata.
 func withKnownOperators(f field) string {
-	return commandOperator.ReplaceAllStringFunc(f.text(), func(op string) string {
+	return commandOperatorPattern.ReplaceAllStringFunc(f.takeText(), func(op string) string {
 		switch {
 		case strings.Contains(op, "envoy-gateway"): // Envoy Gateway's route metadata
 			f.markDifferent(op + " becomes %ROUTE_NAME%, which has the kind, the namespace and the name of the route")
 			return "%ROUTE_NAME%"
 		case (envoy.AccessLog{Format: op}).Check() != nil:
 			f.markLost("Fleetgate refuses " + op + ", so the log lacks this value. Choose another of Envoy's operators")
-			return missingValue
+			return missingValuePlaceholder
 		case strings.Contains(op, "METADATA(") || strings.Contains(op, "FILTER_STATE("):
 			f.markDifferent(op + " is empty unless a filter of Fleetgate's sets the same key")
 		case op == "%ROUTE_NAME%" || strings.HasPrefix(op, "%UPSTREAM_CLUSTER"):

@@ -14,12 +14,12 @@ import (
 
 // attachPolicies converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest policy
 // for a target wins.
-func attachPolicies[P any](c *converter, kind string, from func(convert.Object) (*P, field)) map[ref]*P {
-	policies := slices.Clone(c.in.All(group, kind))
+func attachPolicies[P any](c *converter, kind string, from func(convert.Object) (*P, field)) map[objectRef]*P {
+	policies := slices.Clone(c.in.All(envoyGatewayGroup, kind))
 	slices.SortStableFunc(policies, func(a, b convert.Object) int {
 		return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time)
 	})
-	attached, winners := map[ref]*P{}, map[ref]field{}
+	attached, winners := map[objectRef]*P{}, map[objectRef]field{}
 	for _, o := range policies {
 		policy, spec := from(o)
 		for _, target := range c.targetsOf(spec) {
@@ -33,7 +33,7 @@ func attachPolicies[P any](c *converter, kind string, from func(convert.Object) 
 			case winner.GetCreationTimestamp().Time.IsZero():
 				spec.notes.NotConverted("", winner.String()+" also targets "+target.String()+", and files do not say "+
 					"which is older. Convert the cluster with --context, or remove one")
-				if !slices.Equal(first.restrictions(), spec.restrictions()) {
+				if !slices.Equal(first.accessRestrictions(), spec.accessRestrictions()) {
 					c.deniedTargets[target] = "it is unknown which " + kind + " applies to " + target.String()
 				}
 			default:
@@ -46,7 +46,7 @@ func attachPolicies[P any](c *converter, kind string, from func(convert.Object) 
 }
 
 // targetsOf returns a policy's targets, leaving out the objects that are not being converted.
-func (c *converter) targetsOf(spec field) (targets []ref) {
+func (c *converter) targetsOf(spec field) (targets []objectRef) {
 	namespace := spec.object.GetNamespace()
 	for _, f := range append(spec.at("targetRefs").items(), spec.at("targetRef")) {
 		if !f.isSet() {
@@ -56,7 +56,7 @@ func (c *converter) targetsOf(spec field) (targets []ref) {
 		f.hasVerdict[f.path] = true
 		if c.knownTargets[target.String()] {
 			targets = append(targets, target)
-		} else if f.object.Source == "" { // The input is a whole cluster, so no target can be missing from it.
+		} else if f.object.Source == "" { // The input was read from a cluster, so it has every target that exists.
 			f.notes.NoEffect(f.path, "Envoy Gateway serves no "+target.String())
 		} else {
 			f.notes.NotConverted(f.path, target.String()+" is not in the input, or Envoy Gateway does not serve it. "+
@@ -71,12 +71,12 @@ func (c *converter) targetsOf(spec field) (targets []ref) {
 
 // selectedTargets returns the objects that a target selector matches. If the selector cannot be evaluated, it returns
 // every object that the selector might match.
-func (c *converter) selectedTargets(f field) (targets []ref) {
-	f.at("group").take()
-	kind, selector := f.at("kind").text(), labels.Everything()
+func (c *converter) selectedTargets(f field) (targets []objectRef) {
+	f.at("group").takeValue()
+	kind, selector := f.at("kind").takeText(), labels.Everything()
 	var parsed metav1.LabelSelector
-	fields := compact(Map{"matchLabels": f.at("matchLabels").take(),
-		"matchExpressions": f.at("matchExpressions").take()})
+	fields := compact(Map{"matchLabels": f.at("matchLabels").takeValue(),
+		"matchExpressions": f.at("matchExpressions").takeValue()})
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &parsed) != nil {
 		f.markLost("it is no label selector")
 	} else if s, err := metav1.LabelSelectorAsSelector(&parsed); err != nil {
@@ -84,8 +84,8 @@ func (c *converter) selectedTargets(f field) (targets []ref) {
 	} else {
 		selector = s
 	}
-	f.at("namespaces.from").ignore("Same")
-	everywhere := !slices.Contains([]string{"", "Same"}, f.at("namespaces.from").peek())
+	f.at("namespaces.from").ignoreIfOneOf("Same")
+	everywhere := !slices.Contains([]string{"", "Same"}, f.at("namespaces.from").peekText())
 	if everywhere {
 		f.at("namespaces").markLost("a policy applies in its own namespace. Copy it into the other namespaces")
 	}
@@ -100,15 +100,15 @@ func (c *converter) selectedTargets(f field) (targets []ref) {
 	return targets
 }
 
-// denyExtensions denies requests to the targets of extension and patch policies, because their effect is unknown.
-func (c *converter) denyExtensions() {
+// denyExtensionTargets denies requests to the targets of extension and patch policies, because their effect is unknown.
+func (c *converter) denyExtensionTargets() {
 	for _, kind := range []string{"EnvoyExtensionPolicy", "EnvoyPatchPolicy"} {
-		for _, o := range c.in.All(group, kind) {
+		for _, o := range c.in.All(envoyGatewayGroup, kind) {
 			spec := c.readSpec(o, "spec")
 			spec.markLost("Lua, Wasm, external processing and patches are never interpreted. If it checks requests, " +
 				"replace it with an AccessPolicy or the filter ExternalAuth")
-			if class := spec.at("targetRef"); class.at("kind").peek() == "GatewayClass" {
-				c.deniedTargets[ref{kind: "GatewayClass", name: class.at("name").peek()}] = spec.denyReason
+			if class := spec.at("targetRef"); class.at("kind").peekText() == "GatewayClass" {
+				c.deniedTargets[objectRef{kind: "GatewayClass", name: class.at("name").peekText()}] = spec.denyReason
 				continue
 			}
 			for _, target := range c.targetsOf(spec) {
@@ -118,8 +118,9 @@ func (c *converter) denyExtensions() {
 	}
 }
 
-// mostSpecific returns the policy of the first target that has one.
-func mostSpecific[P comparable](attached map[ref]P, targets ...ref) (policy P) {
+// mostSpecificPolicy returns the policy of the first target that has one. Callers list the targets from most to least
+// specific.
+func mostSpecificPolicy[P comparable](attached map[objectRef]P, targets ...objectRef) (policy P) {
 	for _, target := range targets {
 		if found := attached[target]; found != policy {
 			return found

@@ -13,13 +13,13 @@ import (
 const ruleConditionsRemedy = "a rule of an AccessPolicy matches paths, methods, headers, addresses and claims. " +
 	"For other conditions, use forward authentication"
 
-// authorization converts authorization rules, where the first matching rule wins, into fields of an AccessPolicy. jwt
+// convertAuthorization converts authorization rules, where the first matching rule wins, into fields of an AccessPolicy. jwt
 // is the policy's converted jwt field, or nil.
-func authorization(f field, jwt Map) Map {
+func convertAuthorization(f field, jwt Map) Map {
 	if !f.isSet() {
 		return nil
 	}
-	allowsRest := f.at("defaultAction").text() == "Allow"
+	allowsRest := f.at("defaultAction").takeText() == "Allow"
 	rules := expressibleRules(f.at("rules").items(), allowsRest)
 	if needOrderedRules(rules, allowsRest, jwt) {
 		return Map{"rules": orderedAccessRules(rules, allowsRest, jwt)}
@@ -27,14 +27,14 @@ func authorization(f field, jwt Map) Map {
 	var allowed, decided netipx.IPSetBuilder
 	var claims []Map
 	for _, rule := range rules {
-		rule.at("name").take()
+		rule.at("name").takeValue()
 		if token := rule.at("principal.jwt"); token.isSet() {
-			claims = claimsOf(token)
+			claims = convertRequiredClaims(token)
 		}
 		ranges := ipRangesOf(rule.at("principal.clientCIDRs"))
 		ranges.RemoveSet(buildIPSet(&decided))
 		decided.AddSet(buildIPSet(&ranges))
-		if rule.at("action").text() == "Allow" {
+		if rule.at("action").takeText() == "Allow" {
 			allowed.AddSet(buildIPSet(&ranges))
 		}
 	}
@@ -47,9 +47,10 @@ func authorization(f field, jwt Map) Map {
 
 func isAllowRule(rule field) bool { return valueAt(rule.value, "action") == "Allow" }
 
-// needOrderedRules reports whether the rules cannot be expressed as plain lists of addresses and claims. The lists are
-// preferred, because they also work for L4 routes and deny a client before it is asked to authenticate. The lists can
-// express claims only for a single Allow rule, and only if every request has a token from one issuer.
+// needOrderedRules reports whether the authorization rules need an AccessPolicy's rules field, because its addresses
+// and claims fields cannot express them. Those two fields are preferred, because address lists also work for L4 routes
+// and deny a client before it is asked to authenticate. The claims field can express only a single Allow rule, and only
+// if every request has a token from one issuer.
 func needOrderedRules(rules []field, allowsRest bool, jwt Map) bool {
 	allowing := len(slices.DeleteFunc(slices.Clone(rules), func(rule field) bool { return !isAllowRule(rule) }))
 	return slices.ContainsFunc(rules, func(rule field) bool {
@@ -63,16 +64,16 @@ func needOrderedRules(rules []field, allowsRest bool, jwt Map) bool {
 // orderedAccessRules converts authorization rules into the rules field of an AccessPolicy.
 func orderedAccessRules(rules []field, allowsRest bool, jwt Map) (out []Map) {
 	for _, rule := range rules {
-		rule.at("name").take()
-		match := Map{"methods": rule.at("operation.methods").texts(), "paths": pathsOf(rule.at("operation.path")),
-			"addresses": rule.at("principal.clientCIDRs").texts()}
+		rule.at("name").takeValue()
+		match := Map{"methods": rule.at("operation.methods").takeTexts(), "paths": pathsOf(rule.at("operation.path")),
+			"addresses": rule.at("principal.clientCIDRs").takeTexts()}
 		var headers []Map
 		for _, h := range rule.at("principal.headers").items() {
-			headers = append(headers, Map{"name": h.at("name").text(), "anyOf": h.at("values").texts()})
+			headers = append(headers, Map{"name": h.at("name").takeText(), "anyOf": h.at("values").takeTexts()})
 		}
 		match["headers"] = headers
 		if token := rule.at("principal.jwt"); token.isSet() {
-			claims := claimsOf(token)
+			claims := convertRequiredClaims(token)
 			if jwt["otherIssuers"] != nil {
 				claims = append(claims, Map{"name": "iss", "anyOf": []string{issuerOf(token)}})
 			}
@@ -82,7 +83,7 @@ func orderedAccessRules(rules []field, allowsRest bool, jwt Map) (out []Map) {
 			rule.at("action").markDifferent("it also denies other spellings, such as a path in upper case, " +
 				"and HEAD for GET")
 		}
-		out = append(out, compact(Map{"action": rule.at("action").text(), "match": compactOrNil(match)}))
+		out = append(out, compact(Map{"action": rule.at("action").takeText(), "match": compactOrNil(match)}))
 	}
 	if allowsRest {
 		out = append(out, Map{"action": "Allow"})
@@ -99,18 +100,18 @@ func pathsOf(f field) any {
 	if !f.isSet() {
 		return nil
 	}
-	kind := map[string]string{"": "prefix", "PathPrefix": "prefix", "Exact": "exact"}[f.at("type").text()]
+	kind := map[string]string{"": "prefix", "PathPrefix": "prefix", "Exact": "exact"}[f.at("type").takeText()]
 	if kind == "" {
 		f.markLost(ruleConditionsRemedy)
 	}
-	return []Map{{kind: cmp.Or(f.at("value").text(), "/")}}
+	return []Map{{kind: cmp.Or(f.at("value").takeText(), "/")}}
 }
 
 // issuerOf returns the issuer of the JWT provider that a rule names. If the provider does not exist, it marks the field
 // as lost.
 func issuerOf(token field) string {
 	for _, p := range mapsIn(valueAt(token.root().value, "jwt", "providers")) {
-		if text(p["name"]) == token.at("provider").peek() {
+		if text(p["name"]) == token.at("provider").peekText() {
 			return text(p["issuer"])
 		}
 	}
@@ -120,7 +121,8 @@ func issuerOf(token field) string {
 
 // expressibleRules drops the Allow rules whose conditions an AccessPolicy cannot express, marks them as lost, and
 // returns the remaining rules. Dropping an Allow rule never allows more requests. If no request would be allowed any
-// more, it keeps all rules, so that the targets are marked for review.
+// more, it keeps all rules. Converting them then fails, which gives the policy's targets a deny-all policy that is
+// marked for review.
 func expressibleRules(rules []field, allowsRest bool) []field {
 	isForeign := func(rule field) bool {
 		return isAllowRule(rule) && (valueAt(rule.value, "cel") != nil ||
@@ -145,7 +147,7 @@ func ipRangesOf(f field) (ranges netipx.IPSetBuilder) {
 	if !f.isSet() {
 		ranges.Complement()
 	}
-	for _, cidr := range f.texts() {
+	for _, cidr := range f.takeTexts() {
 		if prefix, err := netip.ParsePrefix(cidr); err == nil {
 			ranges.AddPrefix(prefix.Masked())
 		} else {
@@ -174,16 +176,16 @@ func addressesSpec(allowed *netipx.IPSetBuilder) Map {
 	return Map{"allow": allow}
 }
 
-func claimsOf(token field) (claims []Map) {
-	token.at("provider").take()
+func convertRequiredClaims(token field) (claims []Map) {
+	token.at("provider").takeValue()
 	for _, claim := range token.at("claims").items() {
-		claim.at("valueType").take()
-		claims = append(claims, Map{"name": claim.at("name").text(), "anyOf": claim.at("values").texts()})
-		if slices.Contains([]string{"scope", "scp"}, claim.at("name").peek()) {
+		claim.at("valueType").takeValue()
+		claims = append(claims, Map{"name": claim.at("name").takeText(), "anyOf": claim.at("values").takeTexts()})
+		if slices.Contains([]string{"scope", "scp"}, claim.at("name").peekText()) {
 			claim.markDifferent("this claim is split at spaces")
 		}
 	}
-	for _, scope := range token.at("scopes").texts() {
+	for _, scope := range token.at("scopes").takeTexts() {
 		claims = append(claims, Map{"name": "scope", "anyOf": []string{scope}})
 	}
 	if claims == nil {

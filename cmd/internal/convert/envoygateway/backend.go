@@ -16,53 +16,55 @@ const (
 	experimentalAPI   = experimentalGroup + "/v1alpha1"
 )
 
-// backend is a destination of requests in the output. An Envoy Gateway Backend becomes a Service if its hostname is the
-// Service's DNS name, an XBackend if it has any other hostname, or a Service without a selector if it has IP addresses.
+// backend is a destination of requests in the output. An Envoy Gateway Backend is converted according to its endpoints:
+//   - the DNS name of a Service becomes a reference to that Service;
+//   - any other hostname becomes an XBackend;
+//   - IP addresses become a new Service without a selector.
 type backend struct {
-	ref
-	group        string
-	port         any
-	hostname     string         // empty unless the backend was specified by hostname
-	xBackendSpec Map            // copied into each namespace that uses the XBackend; nil for other kinds
-	notes        *convert.Notes // notes of the object that the XBackend is converted from
-	needsH2C     bool           // the Backend asks for HTTP/2, which only the Service's owner can declare
-	usesTLS      bool           // the Backend asks for TLS
-	skipsVerify  bool           // TLS is used without verifying the certificate
+	objectRef
+	group                string
+	port                 any
+	hostname             string         // empty unless the backend was specified by hostname
+	xBackendSpec         Map            // copied into each namespace that uses the XBackend; nil for other kinds
+	notes                *convert.Notes // notes of the object that the XBackend is converted from
+	needsH2C             bool           // the Backend asks for HTTP/2, so the existing Service needs an appProtocol
+	usesTLS              bool           // the Backend asks for TLS
+	skipsTLSVerification bool           // TLS is used without verifying the certificate
 }
 
 // backendOf resolves a backend reference. It returns nil if the reference names a Backend that is not converted.
 func (c *converter) backendOf(reference Map, namespace string) *backend {
 	target := parseRef(reference, "Service", namespace)
 	if target.kind == "Backend" {
-		return c.backend(target)
+		return c.convertBackendObject(target)
 	}
-	return &backend{ref: target, group: text(reference["group"]), port: reference["port"]}
+	return &backend{objectRef: target, group: text(reference["group"]), port: reference["port"]}
 }
 
-// backend converts a Backend and caches the result. It returns nil if the conversion fails.
-func (c *converter) backend(target ref) *backend {
+// convertBackendObject converts a Backend and caches the result. It returns nil if the conversion fails.
+func (c *converter) convertBackendObject(target objectRef) *backend {
 	b, known := c.backends[target]
-	o, found := c.get(target)
+	o, found := c.getAndMarkUsed(target)
 	if known || !found || target.kind != "Backend" {
 		return b
 	}
 	spec := c.readSpec(o)
-	spec.at("type").ignore("Endpoints")
+	spec.at("type").ignoreIfOneOf("Endpoints")
 	endpoints, http2 := spec.at("endpoints").items(), false
-	for _, protocol := range spec.at("appProtocols").texts() {
-		http2 = http2 || protocol == group+"/h2c"
+	for _, protocol := range spec.at("appProtocols").takeTexts() {
+		http2 = http2 || protocol == envoyGatewayGroup+"/h2c"
 	}
 	var validation Map
-	unverified := unverifiedTLS(spec.at("tls"), endpoints)
+	unverified := convertUnverifiedTLS(spec.at("tls"), endpoints)
 	if unverified == nil {
-		validation = c.backendTLS(spec, endpoints)
+		validation = c.convertBackendTLS(spec, endpoints)
 	}
 	var write func() *backend
 	if !spec.lossless {
 		spec.at("endpoints").markNoEffect("the Backend is not converted")
 	} else if len(endpoints) == 1 && endpoints[0].at("fqdn").isSet() {
 		fqdn := endpoints[0].at("fqdn")
-		named := backendForHostname(fqdn.at("hostname"), fqdn.at("port").take(), http2, validation)
+		named := backendForHostname(fqdn.at("hostname"), fqdn.at("port").takeValue(), http2, validation)
 		write = func() *backend { return named }
 	} else {
 		write = c.prepareIPBackend(spec.at("endpoints"), http2, validation)
@@ -75,7 +77,7 @@ func (c *converter) backend(target ref) *backend {
 		b.usesTLS = validation != nil || unverified != nil
 	}
 	if b != nil && unverified != nil {
-		c.skipVerification(spec.at("tls"), b, unverified)
+		c.applyUnverifiedTLS(spec.at("tls"), b, unverified)
 	}
 	c.backends[target] = b
 	return b
@@ -83,7 +85,7 @@ func (c *converter) backend(target ref) *backend {
 
 // tlsValidationOf returns the validation field of the BackendTLSPolicy for a Backend or a Service, or nil if there is
 // none.
-func (c *converter) tlsValidationOf(backend ref) Map {
+func (c *converter) tlsValidationOf(backend objectRef) Map {
 	for _, policy := range c.in.All(convert.GatewayGroup, "BackendTLSPolicy") {
 		for _, target := range mapsIn(fieldAt(policy, "spec", "targetRefs")) {
 			if parseRef(target, "", policy.GetNamespace()).withSection("") == backend {
@@ -95,23 +97,23 @@ func (c *converter) tlsValidationOf(backend ref) Map {
 	return nil
 }
 
-// backendTLS returns the settings for validating a Backend's certificate, or nil if the Backend does not use TLS.
-func (c *converter) backendTLS(spec field, endpoints []field) (validation Map) {
+// convertBackendTLS returns the settings for validating a Backend's certificate, or nil if the Backend does not use TLS.
+func (c *converter) convertBackendTLS(spec field, endpoints []field) (validation Map) {
 	validation = c.tlsValidationOf(refTo(spec.object))
 	tls := spec.at("tls")
 	if !tls.isSet() {
 		return validation
 	}
-	validation = mergeMaps(validation, compact(Map{"caCertificateRefs": tls.at("caCertificateRefs").take(),
-		"wellKnownCACertificates": tls.at("wellKnownCACertificates").text(), "hostname": tls.at("sni").text()}))
+	validation = mergeMaps(validation, compact(Map{"caCertificateRefs": tls.at("caCertificateRefs").takeValue(),
+		"wellKnownCACertificates": tls.at("wellKnownCACertificates").takeText(), "hostname": tls.at("sni").takeText()}))
 	switch {
 	case tls.at("insecureSkipVerify").isSet():
 		tls.markLost("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, " +
 			"and convert again")
 	case validation["hostname"] != nil:
 	case len(endpoints) == 1 && endpoints[0].at("fqdn").isSet():
-		validation["hostname"] = hostnameIn(endpoints[0].at("fqdn.hostname"))
-		if tls.at("autoSNIFromEndpointHostname").take() != true {
+		validation["hostname"] = normalizedHostname(endpoints[0].at("fqdn.hostname"))
+		if tls.at("autoSNIFromEndpointHostname").takeValue() != true {
 			tls.markDifferent("the backend is asked for a certificate for its own hostname, not for the request's Host")
 		}
 	default:
@@ -120,25 +122,27 @@ func (c *converter) backendTLS(spec field, endpoints []field) (validation Map) {
 	return validation
 }
 
-func hostnameIn(f field) string { return strings.TrimSuffix(strings.ToLower(f.peek()), ".") }
+func normalizedHostname(f field) string {
+	return strings.TrimSuffix(strings.ToLower(f.peekText()), ".")
+}
 
-// serviceDNSName matches the DNS name of a Service, and captures its name and its namespace.
-var serviceDNSName = regexp.MustCompile(`^([-a-z0-9]+)\.([-a-z0-9]+)\.svc(?:\.cluster\.local)?$`)
+// serviceDNSNamePattern matches the DNS name of a Service, and captures its name and its namespace.
+var serviceDNSNamePattern = regexp.MustCompile(`^([-a-z0-9]+)\.([-a-z0-9]+)\.svc(?:\.cluster\.local)?$`)
 
 // backendForHostname returns the backend for the hostname in f. If the hostname cannot be converted, it marks the field
 // as lost and returns nil.
 func backendForHostname(f field, port any, http2 bool, validation Map) *backend {
-	hostname := hostnameIn(f)
-	f.take()
-	if m := serviceDNSName.FindStringSubmatch(hostname); m != nil {
-		if validation != nil { // A BackendTLSPolicy for the Service would affect the old gateway too.
+	hostname := normalizedHostname(f)
+	f.takeValue()
+	if m := serviceDNSNamePattern.FindStringSubmatch(hostname); m != nil {
+		if validation != nil { // A new BackendTLSPolicy for the Service would affect Envoy Gateway's traffic too.
 			f.forceMarkLost("TLS to a Service of the cluster needs a BackendTLSPolicy for that Service. " +
 				"Create one, and name the Service in place of the Backend")
 			return nil
 		}
 		f.markDifferent("it stands for the Service, which must have this port and must not be an ExternalName. " +
 			"Requests go to its pods, and follow its appProtocol and BackendTLSPolicy")
-		return &backend{ref: ref{kind: "Service", namespace: m[2], name: m[1]}, port: port, hostname: hostname,
+		return &backend{objectRef: objectRef{kind: "Service", namespace: m[2], name: m[1]}, port: port, hostname: hostname,
 			needsH2C: http2}
 	}
 	spec := Map{"type": "ExternalHostname", "externalHostname": Map{"hostname": hostname}, "port": Map{"number": port}}
@@ -151,7 +155,7 @@ func backendForHostname(f field, port any, http2 bool, validation Map) *backend 
 	if !f.validate("XBackend", spec) {
 		return nil
 	}
-	return &backend{ref: ref{kind: "XBackend", namespace: f.object.GetNamespace(), name: f.object.GetName()},
+	return &backend{objectRef: objectRef{kind: "XBackend", namespace: f.object.GetNamespace(), name: f.object.GetName()},
 		group: experimentalGroup, hostname: hostname, xBackendSpec: spec, notes: f.notes}
 }
 
@@ -165,16 +169,16 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 	var order []slice
 	endpoints := map[slice][]Map{}
 	for _, e := range f.items() {
-		ip, err := netip.ParseAddr(e.at("ip.address").text())
+		ip, err := netip.ParseAddr(e.at("ip.address").takeText())
 		if err != nil {
 			break
 		}
-		s := slice{map[bool]string{true: "IPv4", false: "IPv6"}[ip.Is4()], atoi(e.at("ip.port").text())}
+		s := slice{map[bool]string{true: "IPv4", false: "IPv6"}[ip.Is4()], atoi(e.at("ip.port").takeText())}
 		if endpoints[s] == nil {
 			order = append(order, s)
 		}
 		endpoints[s] = append(endpoints[s], compact(Map{"addresses": []string{ip.String()},
-			"zone": e.at("zone").text()}))
+			"zone": e.at("zone").takeText()}))
 	}
 	if order == nil {
 		f.forceMarkLost("a backend is one hostname, or addresses. Give each hostname its own, " +
@@ -183,7 +187,7 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 	}
 	return func() *backend {
 		namespace, port := f.object.GetNamespace(), order[0].port
-		name := c.unusedName("Service", namespace, f.object.GetName(), "backend")
+		name := c.reserveName("Service", namespace, f.object.GetName(), "backend")
 		ports := func(port int) []Map {
 			out := []Map{compact(Map{"port": port, "appProtocol": map[bool]string{true: "kubernetes.io/h2c"}[http2]})}
 			out[0]["name"] = ""
@@ -192,25 +196,25 @@ func (c *converter) prepareIPBackend(f field, http2 bool, validation Map) func()
 			}
 			return out
 		}
-		c.add(f.notes, "v1", "Service", namespace, name, Map{"clusterIP": "None", "ports": ports(port)})
+		c.addOutputObject(f.notes, "v1", "Service", namespace, name, Map{"clusterIP": "None", "ports": ports(port)})
 		for _, s := range order {
 			u := convert.New("discovery.k8s.io/v1", "EndpointSlice", namespace,
-				c.unusedName("EndpointSlice", namespace, name), nil)
+				c.reserveName("EndpointSlice", namespace, name), nil)
 			u.SetLabels(map[string]string{"kubernetes.io/service-name": name})
 			u.Object["addressType"], u.Object["endpoints"] = s.family, endpoints[s]
 			u.Object["ports"] = ports(s.port)
 			f.notes.Add(u)
 		}
 		if validation != nil {
-			c.add(f.notes, convert.GatewayAPI, "BackendTLSPolicy", namespace, name, Map{"validation": validation,
+			c.addOutputObject(f.notes, convert.GatewayAPI, "BackendTLSPolicy", namespace, name, Map{"validation": validation,
 				"targetRefs": []Map{{"group": "", "kind": "Service", "name": name}}})
 		}
-		return &backend{ref: ref{kind: "Service", namespace: namespace, name: name}, port: port}
+		return &backend{objectRef: objectRef{kind: "Service", namespace: namespace, name: name}, port: port}
 	}
 }
 
 // isUsedByUDPRoute reports whether any UDPRoute refers to the Backend.
-func (c *converter) isUsedByUDPRoute(target ref) bool {
+func (c *converter) isUsedByUDPRoute(target objectRef) bool {
 	for _, o := range c.in.All(convert.GatewayGroup, "UDPRoute") {
 		for _, rule := range mapsIn(fieldAt(o, "spec", "rules")) {
 			if slices.ContainsFunc(mapsIn(rule["backendRefs"]), func(reference Map) bool {

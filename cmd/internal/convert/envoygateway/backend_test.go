@@ -8,7 +8,7 @@ const twoPorts = "---\n{apiVersion: v1, kind: Service, metadata: {name: api}, sp
 	"80}, {name: tls, port: 8080}]}}\n"
 
 func TestBackends(t *testing.T) {
-	const to = "backendRefs: [{group: " + group + ", kind: Backend, name: api"
+	const to = "backendRefs: [{group: " + envoyGatewayGroup + ", kind: Backend, name: api"
 	named := func(hostname, rest string) string {
 		return "endpoints: [{fqdn: {hostname: " + hostname + ", port: 8080}}]" + rest
 	}
@@ -16,7 +16,7 @@ func TestBackends(t *testing.T) {
 	foreign := func(spec string) string {
 		return edge(plainListener) + web(to+", namespace: shared}]") + object("Backend", "shared/api", spec) +
 			object("ReferenceGrant", "shared/routes", "from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, "+
-				"namespace: default}], to: [{group: "+group+", kind: Backend}]")
+				"namespace: default}], to: [{group: "+envoyGatewayGroup+", kind: Backend}]")
 	}
 	runExamples(t, map[string]example{
 		"a Service by its DNS name": {in: routed(named("api.shop.svc.cluster.local.", "")),
@@ -44,7 +44,7 @@ func TestBackends(t *testing.T) {
 				object("BackendTrafficPolicy", "mail",
 					"targetRef: {kind: TCPRoute, name: mail}, proxyProtocol: {version: V2}")},
 		"HTTP/2 to a Service": {verdicts: verdicts{"spec.rules": lost},
-			in: routed(named("api.default.svc", ", appProtocols: ["+group+"/h2c]"))},
+			in: routed(named("api.default.svc", ", appProtocols: ["+envoyGatewayGroup+"/h2c]"))},
 		"a domain that only looks like a Service": {in: routed(named("api.shop.svc.example.com.", "")),
 			has: []string{"{hostname: api.shop.svc.example.com}"}},
 		"TLS without sni": {in: routed(named("api.example.com", ", tls: {wellKnownCACertificates: System}")),

@@ -13,15 +13,15 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/translation"
 )
 
-// trialName is the name of all objects in a trial compilation, which validates a converted setting in a minimal
+// trialObjectName is the name of all objects in a trial compilation, which validates a converted setting in a minimal
 // configuration.
-const trialName = "converted"
+const trialObjectName = "converted"
 
-// placeholderServer returns a backend reference that replaces the real server in a trial compilation.
-func placeholderServer() Map { return Map{"name": trialName, "port": 80} }
+// placeholderBackendRef returns a dummy backend reference, for validating a converted setting without its real backend.
+func placeholderBackendRef() Map { return Map{"name": trialObjectName, "port": 80} }
 
-// validate reports whether Fleetgate accepts spec, the converted form of the field. If not, it marks the field as lost.
-// spec is an object's spec without targets or, if kind is HTTPRoute, a part of a rule.
+// validate reports whether Fleetgate accepts spec, which was converted from f. If not, it marks f as lost. spec is the
+// spec of an object of the given kind, without targetRefs. If kind is HTTPRoute, spec holds fields of one rule instead.
 func (f field) validate(kind string, spec Map) bool {
 	reasons := f.trialCache.errorsFor(kind, spec)
 	for _, reason := range reasons {
@@ -30,9 +30,9 @@ func (f field) validate(kind string, spec Map) bool {
 	return len(reasons) == 0
 }
 
-// dropInvalid removes the fields of spec that Fleetgate would reject, so that one invalid field does not invalidate the
-// whole spec. It marks the source of each removed field as lost.
-func (r *fieldTracker) dropInvalid(kind string, spec Map, source func(name string) field) {
+// dropInvalidFields removes the fields of spec that Fleetgate would reject, so that one invalid field does not
+// invalidate the whole spec. For each removed field, it marks the Envoy Gateway field that source returns as lost.
+func (r *fieldTracker) dropInvalidFields(kind string, spec Map, source func(name string) field) {
 	if len(spec) == 0 || r.trialCache.errorsFor(kind, spec) == nil {
 		return
 	}
@@ -46,7 +46,7 @@ func (r *fieldTracker) dropInvalid(kind string, spec Map, source func(name strin
 	}
 }
 
-// trialCache caches the errors of trial compilations, since many objects in a cluster have the same spec.
+// trialCache caches the results of trialCompile by kind and spec, since many objects in a cluster have the same spec.
 type trialCache map[string][]string
 
 func (t trialCache) errorsFor(kind string, spec Map) []string {
@@ -57,11 +57,11 @@ func (t trialCache) errorsFor(kind string, spec Map) []string {
 	return t[k]
 }
 
-// trialCompile returns the reasons why an API server or the compiler would reject spec. The compiler enforces rules
-// that are not in any schema.
+// trialCompile returns the reasons why an API server or Fleetgate would reject spec. It compiles spec in a minimal
+// configuration, because Fleetgate's compiler enforces rules that are not in any schema.
 func trialCompile(kind string, spec Map) (reasons []string) {
 	out, err := translation.Statuses(gitops.Files{"trial.yaml": {Data: trialManifests(kind, spec)}}, translation.Config{
-		Cluster: trialName, ControllerNames: []string{convert.ControllerName}, ListenAddress: "0.0.0.0",
+		Cluster: trialObjectName, ControllerNames: []string{convert.ControllerName}, ListenAddress: "0.0.0.0",
 		Assume: []string{"Service/*/*", "Secret/*/*", "ConfigMap/*/*"}})
 	if err != nil {
 		return []string{fmt.Sprintf("its %s cannot be compiled: %v", kind, err)}
@@ -85,33 +85,33 @@ func trialCompile(kind string, spec Map) (reasons []string) {
 
 // trialManifests returns a GatewayClass, a Gateway and a route that use spec.
 func trialManifests(kind string, spec Map) []byte {
-	class, rule := Map{"controllerName": convert.ControllerName}, Map{"backendRefs": []Map{placeholderServer()}}
+	class, rule := Map{"controllerName": convert.ControllerName}, Map{"backendRefs": []Map{placeholderBackendRef()}}
 	version := convert.FleetgateAPI
 	switch kind {
 	case "EnvoyFleet":
 		class["parametersRef"] = Map{"group": convert.FleetgateGroup, "kind": kind, "namespace": "default",
-			"name": trialName}
+			"name": trialObjectName}
 	case "RouteFilter":
-		addFilter(rule, convert.ExtensionRef(kind, trialName))
+		addFilter(rule, convert.ExtensionRef(kind, trialObjectName))
 	case "XBackend":
 		version, rule["backendRefs"] = experimentalAPI,
-			[]Map{{"group": experimentalGroup, "kind": kind, "name": trialName}}
+			[]Map{{"group": experimentalGroup, "kind": kind, "name": trialObjectName}}
 	case "XTelemetryPolicy":
 		version, spec = experimentalAPI,
-			mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("Gateway", trialName, "")}})
+			mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("Gateway", trialObjectName, "")}})
 	case "HTTPRoute":
 		rule = mergeMaps(rule, spec)
 	default:
-		spec = mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("HTTPRoute", trialName, "")}})
+		spec = mergeMaps(spec, Map{"targetRefs": []Map{convert.Target("HTTPRoute", trialObjectName, "")}})
 	}
 	var out []byte
 	add := func(version, kind, namespace string, spec Map) {
-		out = fmt.Appendf(out, "---\n%s\n", jsonKey(convert.New(version, kind, namespace, trialName, spec)))
+		out = fmt.Appendf(out, "---\n%s\n", jsonKey(convert.New(version, kind, namespace, trialObjectName, spec)))
 	}
 	add(convert.GatewayAPI, "GatewayClass", "", class)
-	add(convert.GatewayAPI, "Gateway", "default", Map{"gatewayClassName": trialName,
+	add(convert.GatewayAPI, "Gateway", "default", Map{"gatewayClassName": trialObjectName,
 		"listeners": []Map{{"name": "http", "protocol": "HTTP", "port": 80}}})
-	add(convert.GatewayAPI, "HTTPRoute", "default", Map{"parentRefs": []Map{{"name": trialName}}, "rules": []Map{rule}})
+	add(convert.GatewayAPI, "HTTPRoute", "default", Map{"parentRefs": []Map{{"name": trialObjectName}}, "rules": []Map{rule}})
 	if kind != "HTTPRoute" {
 		add(version, kind, "default", spec)
 	}

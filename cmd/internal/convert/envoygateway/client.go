@@ -13,51 +13,51 @@ import (
 // clientPolicy is a converted ClientTrafficPolicy.
 type clientPolicy struct {
 	*fieldTracker
-	fleet            Map    // fields of an EnvoyFleet
-	validation       Map    // client certificate validation for the Gateway's tls.frontend, or nil
-	requestHeaders   Map    // a RequestHeaderModifier for the rules, or nil
-	responseHeaders  Map    // a ResponseHeaderModifier for the rules, or nil
-	noClientIPReason string // why client IP addresses are unknown, or "" if they are known
+	fleetSpec            Map    // fields of an EnvoyFleet
+	clientCertValidation Map    // client certificate validation for the Gateway's tls.frontend, or nil
+	requestHeaders       Map    // a RequestHeaderModifier for the rules, or nil
+	responseHeaders      Map    // a ResponseHeaderModifier for the rules, or nil
+	noClientIPReason     string // why client IP addresses are unknown, or "" if they are known
 }
 
-func (c *converter) convertClient(o convert.Object) (*clientPolicy, field) {
+func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field) {
 	spec := c.readSpec(o, "spec.tls.clientValidation", "spec.tls.minVersion", "spec.tls.ciphers",
 		"spec.clientIPDetection", "spec.headers.earlyRequestHeaders", "spec.path")
 	keepalive, timeout, forwarded := spec.at("tcpKeepalive"), spec.at("timeout.http"),
 		spec.at("clientIPDetection.xForwardedFor")
-	fleet := compact(Map{"tls": tlsSettings(spec.at("tls")), "proxyProtocol": proxyProtocol(spec),
-		"http3": spec.at("http3").take(), "connectionLimit": spec.at("connection.connectionLimit.value").take(),
-		"forwardClientCertificate": forwardedCertificate(spec.at("headers.xForwardedClientCert")),
+	fleet := compact(Map{"tls": convertTLSSettings(spec.at("tls")), "proxyProtocol": convertProxyProtocol(spec),
+		"http3": spec.at("http3").takeValue(), "connectionLimit": spec.at("connection.connectionLimit.value").takeValue(),
+		"forwardClientCertificate": convertForwardedCertificate(spec.at("headers.xForwardedClientCert")),
 		"headers": compactOrNil(Map{
-			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").text()}),
-		"path": compactOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").text(),
-			"disableMergeSlashes": spec.at("path.disableMergeSlashes").take()}),
+			"withUnderscoresAction": spec.at("headers.withUnderscoresAction").takeText()}),
+		"path": compactOrNil(Map{"escapedSlashesAction": spec.at("path.escapedSlashesAction").takeText(),
+			"disableMergeSlashes": spec.at("path.disableMergeSlashes").takeValue()}),
 		"clientIPDetection": compactOrNil(Map{"xForwardedFor": compactOrNil(Map{
-			"trustedCIDRs":   forwarded.at("trustedCIDRs").texts(),
-			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").take())})}),
-		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").take(),
-			"idleSeconds": keepalive.at("idleTime").seconds(), "intervalSeconds": keepalive.at("interval").seconds()}),
-		"clientTimeouts": compactOrNil(Map{"request": timeout.at("requestReceivedTimeout").text(),
-			"requestHeaders":   timeout.at("requestHeadersReceivedTimeout").text(),
-			"idle":             timeout.at("idleTimeout").text(),
-			"streamIdle":       timeout.at("streamIdleTimeout").text(),
-			"maxConnectionAge": spec.at("connection.connectionLimit.maxConnectionDuration").text()})})
+			"trustedCIDRs":   forwarded.at("trustedCIDRs").takeTexts(),
+			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").takeValue())})}),
+		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").takeValue(),
+			"idleSeconds": keepalive.at("idleTime").takeSeconds(), "intervalSeconds": keepalive.at("interval").takeSeconds()}),
+		"clientTimeouts": compactOrNil(Map{"request": timeout.at("requestReceivedTimeout").takeText(),
+			"requestHeaders":   timeout.at("requestHeadersReceivedTimeout").takeText(),
+			"idle":             timeout.at("idleTimeout").takeText(),
+			"streamIdle":       timeout.at("streamIdleTimeout").takeText(),
+			"maxConnectionAge": spec.at("connection.connectionLimit.maxConnectionDuration").takeText()})})
 	keepalive.markDifferent(keepaliveDefaultsNote)
 	spec.at("connection.connectionLimit.value").markDifferent("it limits all listeners of an Envoy together")
-	spec.at("connection.maxAcceptPerSocketEvent").ignore("1")
+	spec.at("connection.maxAcceptPerSocketEvent").ignoreIfOneOf("1")
 	spec.at("headers.disableRateLimitHeaders").markNoEffect("there are no such headers")
 	spec.at("grpc.enableWeb").markLost("set grpcWeb in a TrafficPolicy")
-	spec.reportTuning(clientTuning)
+	spec.reportTuning(clientTuningNotes)
 	if fleet["http3"] != nil && valueAt(fleet, "tls", "maxVersion") == "1.2" {
 		delete(fleet, "http3")
 		spec.at("http3").markLost("QUIC needs TLS 1.3, so clients use TCP. Remove tls.maxVersion")
 	}
-	spec.dropInvalid("EnvoyFleet", fleet, spec.sourceField)
+	spec.dropInvalidFields("EnvoyFleet", fleet, spec.sourceField)
 	early, late := spec.at("headers.earlyRequestHeaders"), spec.at("headers.lateResponseHeaders")
-	out := &clientPolicy{fieldTracker: spec.fieldTracker, fleet: fleet,
-		validation:     clientValidation(spec.at("tls.clientValidation")),
-		requestHeaders: headerModifier(early, envoy.Request), responseHeaders: headerModifier(late, envoy.Response),
-		noClientIPReason: skipIPDetection(spec.at("clientIPDetection"))}
+	out := &clientPolicy{fieldTracker: spec.fieldTracker, fleetSpec: fleet,
+		clientCertValidation: convertClientValidation(spec.at("tls.clientValidation")),
+		requestHeaders:       convertHeaderChanges(early, envoy.Request), responseHeaders: convertHeaderChanges(late, envoy.Response),
+		noClientIPReason: markUnsupportedIPDetection(spec.at("clientIPDetection"))}
 	early.markDifferent("each rule gets a RequestHeaderModifier, in which its own change of the same header wins. A " +
 		"rule that is added later needs it too")
 	late.markDifferent("each rule gets a ResponseHeaderModifier. Responses that no rule handles lack the headers")
@@ -67,7 +67,7 @@ func (c *converter) convertClient(o convert.Object) (*clientPolicy, field) {
 // denyReasonFor returns why a listener must deny requests, or "" if no lost field restricts access to the listener.
 func (p *clientPolicy) denyReasonFor(l *listener) string {
 	for _, path := range slices.Sorted(maps.Keys(p.lostRestrictions)) {
-		if ofTLS := isWithin(path, "spec.tls"); path == "spec" || ofTLS && l.isAffectedBy("tls") ||
+		if ofTLS := isPathWithin(path, "spec.tls"); path == "spec" || ofTLS && l.isAffectedBy("tls") ||
 			!ofTLS && l.isHTTP() {
 			return p.lostRestrictions[path]
 		}
@@ -75,13 +75,13 @@ func (p *clientPolicy) denyReasonFor(l *listener) string {
 	return ""
 }
 
-// skipIPDetection marks the client IP detection methods that Fleetgate lacks as lost. If the client's address is
+// markUnsupportedIPDetection marks the client IP detection methods that Fleetgate lacks as lost. If the client's address is
 // unknown as a result, it returns the reason.
-func skipIPDetection(f field) (noClientIPReason string) {
-	f.at("directSourceIP").take()
+func markUnsupportedIPDetection(f field) (noClientIPReason string) {
+	f.at("directSourceIP").takeValue()
 	f.at("xForwardedFor.disableXForwardedForAppend").markLostNoDeny("backends always get the address of the peer too")
 	header := f.at("customHeader")
-	// failClosed restricts access, so losing it must deny requests.
+	// failClosed rejects requests without the header. If it cannot be converted, the output must deny requests.
 	if !header.isSet() || header.at("failClosed").isSet() {
 		header.markLost(remedyFor(header.path))
 		return ""
@@ -97,21 +97,21 @@ func nilIfZero(number any) any {
 	return number
 }
 
-func proxyProtocol(spec field) Map {
+func convertProxyProtocol(spec field) Map {
 	if f := spec.at("proxyProtocol"); f.isSet() {
-		spec.at("enableProxyProtocol").take()
-		out := compact(Map{"optional": f.at("optional").take()})
-		f.take()
+		spec.at("enableProxyProtocol").takeValue()
+		out := compact(Map{"optional": f.at("optional").takeValue()})
+		f.takeValue()
 		return out
 	}
-	if spec.at("enableProxyProtocol").take() == true {
+	if spec.at("enableProxyProtocol").takeValue() == true {
 		return Map{}
 	}
 	return nil
 }
 
-func forwardedCertificate(f field) Map {
-	switch f.at("mode").text() {
+func convertForwardedCertificate(f field) Map {
+	switch f.at("mode").takeText() {
 	case "", "Sanitize":
 		return nil
 	case "SanitizeSet":
@@ -121,5 +121,5 @@ func forwardedCertificate(f field) Map {
 		f.markLost("a client's own header is always removed. Use the mode SanitizeSet")
 		return nil
 	}
-	return compact(Map{"details": f.at("certDetailsToAdd").texts()})
+	return compact(Map{"details": f.at("certDetailsToAdd").takeTexts()})
 }

@@ -14,16 +14,16 @@ import (
 // Limits of the HTTPRoute schema.
 const maxRules, maxMatchesPerRule, maxMatchesPerRoute = 16, 64, 128
 
-// rulePart is a subset of a rule's matches, together with the rate limits that apply to them. An AccessPolicy counts
-// all requests of a rule, so each part becomes a separate rule.
+// rulePart is a subset of the requests of a route rule, together with the rate limits that apply to that subset. An
+// AccessPolicy's rate limit counts all requests of a rule, so each subset becomes a separate rule in the output.
 type rulePart struct {
-	matches []match
-	limits  []limit
+	matches []routeMatch
+	limits  []rateLimit
 }
 
-// splitRule splits a rule into parts by its rate limits on the given listeners. If the rule cannot be split, it returns
-// the reason.
-func (w ruleWriter) splitRule(index int, limits []limit, listeners []*listener) (parts []rulePart, obstacle string) {
+// splitRule splits the rule at index into parts, so that the same rate limits apply to all requests of a part.
+// listeners are those that the route is attached to. If the rule cannot be split, it returns the reason.
+func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listener) (parts []rulePart, obstacle string) {
 	selectors := selectorsOf(limits)
 	if selectors == nil || w.route.isL4() {
 		return []rulePart{{limits: limits}}, ""
@@ -46,7 +46,7 @@ func (w ruleWriter) splitRule(index int, limits []limit, listeners []*listener) 
 			if piece.Path != whole.Path && mentionsName(rule, "replacePrefixMatch") {
 				return nil, "a longer prefix would change its rewrite"
 			}
-			reached, rival := w.findRivalRoute(index, whole, piece, listeners)
+			reached, rival := w.findDisplacedRoute(index, whole, piece, listeners)
 			if rival != "" {
 				return nil, "a rule for them would take requests from " + rival
 			}
@@ -58,7 +58,7 @@ func (w ruleWriter) splitRule(index int, limits []limit, listeners []*listener) 
 	return parts, ""
 }
 
-func selectorsOf(limits []limit) (all []match) {
+func selectorsOf(limits []rateLimit) (all []routeMatch) {
 	for _, l := range limits {
 		all = append(all, l.Selectors...)
 	}
@@ -66,7 +66,7 @@ func selectorsOf(limits []limit) (all []match) {
 }
 
 // selectorProblem returns why the route's rules cannot match on the rate limit selectors, or "" if they can.
-func (w ruleWriter) selectorProblem(selectors []match, listeners []*listener) string {
+func (w ruleWriter) selectorProblem(selectors []routeMatch, listeners []*listener) string {
 	if w.route.GetKind() != "HTTPRoute" {
 		return "only the rules of an HTTPRoute are divided"
 	}
@@ -81,10 +81,11 @@ func (w ruleWriter) selectorProblem(selectors []match, listeners []*listener) st
 	return ""
 }
 
-// splitMatch returns the pieces of a match: the match itself, and its intersection with each combination of selectors.
-// The narrowest piece that matches a request takes precedence.
-func splitMatch(whole match, selectors []match) (pieces []match, ok bool) {
-	pieces = []match{whole}
+// splitMatch returns a route match, followed by its intersections with each combination of rate limit selectors. By
+// Gateway API precedence, a request goes to the narrowest of these matches that it satisfies. ok is false if an
+// intersection cannot be expressed, or if there are too many.
+func splitMatch(whole routeMatch, selectors []routeMatch) (pieces []routeMatch, ok bool) {
+	pieces = []routeMatch{whole}
 	for _, selector := range selectors {
 		for _, piece := range pieces {
 			switch both, relation := piece.intersect(selector); {
@@ -98,10 +99,11 @@ func splitMatch(whole match, selectors []match) (pieces []match, ok bool) {
 	return pieces, true
 }
 
-// findRivalRoute returns a route with a rule that takes precedence over the match whole, but may lose to the narrower
-// match piece. It returns "" if there is no such route. reached is false if another rule of the same route takes all
-// requests of piece anyway.
-func (w ruleWriter) findRivalRoute(index int, whole, piece match, listeners []*listener) (reached bool, rival string) {
+// findDisplacedRoute checks whether adding piece, a narrowed form of the match whole, could take requests away from
+// another rule. It returns the name of a route with a rule that now takes precedence over whole but may lose to piece,
+// or "" if there is none. reached is false if piece is unnecessary, because another rule of w.route takes all its
+// requests anyway.
+func (w ruleWriter) findDisplacedRoute(index int, whole, piece routeMatch, listeners []*listener) (reached bool, rival string) {
 	if piece.equal(whole) {
 		return true, ""
 	}
@@ -112,9 +114,9 @@ func (w ruleWriter) findRivalRoute(index int, whole, piece match, listeners []*l
 				ordered := other.Path.Type != "RegularExpression" && whole.Path.Type != "RegularExpression"
 				switch {
 				case r == w.route && i == index || relation == disjoint:
-				case ordered && r == w.route && other.compare(whole) > 0 && other.covers(piece):
+				case ordered && r == w.route && other.comparePrecedence(whole) > 0 && other.covers(piece):
 					return false, ""
-				case !ordered || other.compare(whole) >= 0 && other.compare(piece) <= 0:
+				case !ordered || other.comparePrecedence(whole) >= 0 && other.comparePrecedence(piece) <= 0:
 					rival = cmp.Or(rival, r.String())
 				}
 			}
@@ -141,27 +143,29 @@ func (w ruleWriter) competingRoutes(listeners []*listener) []*route {
 }
 
 // limitsFor returns the rate limits that count the requests matching piece.
-func limitsFor(piece match, limits []limit) []limit {
-	counting := slices.DeleteFunc(slices.Clone(limits), func(l limit) bool { return !l.appliesTo(piece) })
-	// A limit that counts by header skips requests without the header, so it does not replace the fallback limit.
-	if slices.ContainsFunc(counting, func(l limit) bool {
+func limitsFor(piece routeMatch, limits []rateLimit) []rateLimit {
+	counting := slices.DeleteFunc(slices.Clone(limits), func(l rateLimit) bool { return !l.appliesTo(piece) })
+	// A local limit with selectors replaces the fallback limit, which has none. A limit that counts by header does not,
+	// because it skips requests without the header.
+	if slices.ContainsFunc(counting, func(l rateLimit) bool {
 		return l.Local && l.Selectors != nil && valueAt(l.Spec, "by", "type") != "Header" && l.Spec["match"] == nil
 	}) {
-		return slices.DeleteFunc(counting, limit.isFallback)
+		return slices.DeleteFunc(counting, rateLimit.isFallback)
 	}
 	return counting
 }
 
-func addMatchToParts(parts []rulePart, piece match, limits []limit) []rulePart {
+func addMatchToParts(parts []rulePart, piece routeMatch, limits []rateLimit) []rulePart {
 	i := slices.IndexFunc(parts, func(p rulePart) bool { return jsonKey(p.limits) == jsonKey(limits) })
 	if i < 0 {
-		return append(parts, rulePart{[]match{piece}, limits})
+		return append(parts, rulePart{[]routeMatch{piece}, limits})
 	}
 	parts[i].matches = append(parts[i].matches, piece)
 	return parts
 }
 
-// splitRules returns the parts of each rule in a plan. A rule that cannot be split gets no parts and denies requests.
+// splitRules calls splitRule for each rule in a plan. If a rule cannot be split, it gets no parts, and its denyReason
+// is set.
 func (w ruleWriter) splitRules(p *routePlan) (all [][]rulePart) {
 	var listeners []*listener
 	for _, a := range p.attachments {
@@ -196,10 +200,12 @@ func (w ruleWriter) splitRules(p *routePlan) (all [][]rulePart) {
 
 // rateLimitedRules returns one rule for each part of rule. Each new rule refers to the AccessPolicies that hold its
 // rate limits.
-func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []limit) (rules []Map) {
+func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []rateLimit) (rules []Map) {
 	// Limits that count the same requests share a policy. Each limit is in exactly one policy, so that all parts of the
 	// rule share its counter.
-	groupOf := func(l limit) string { return jsonKey([]any{l.Selectors, l.isFallback() && selectorsOf(all) != nil}) }
+	groupOf := func(l rateLimit) string {
+		return jsonKey([]any{l.Selectors, l.isFallback() && selectorsOf(all) != nil})
+	}
 	for i, part := range parts {
 		copied := maps.Clone(rule)
 		if filters, ok := rule["filters"].([]any); ok {
@@ -218,7 +224,7 @@ func (w ruleWriter) rateLimitedRules(rule Map, parts []rulePart, all []limit) (r
 		for _, group := range slices.Sorted(maps.Keys(groups)) {
 			spec := Map{"rateLimits": groups[group]}
 			name := w.sharedObjectName("AccessPolicy", "limits", []any{group, spec}, func(name string) {
-				w.add(w.notes, convert.FleetgateAPI, "AccessPolicy", w.route.GetNamespace(), name, spec)
+				w.addOutputObject(w.notes, convert.FleetgateAPI, "AccessPolicy", w.route.GetNamespace(), name, spec)
 			})
 			addFilter(copied, convert.ExtensionRef("AccessPolicy", name))
 		}

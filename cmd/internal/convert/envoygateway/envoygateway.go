@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	group = "gateway.envoyproxy.io"
-	// copySuffix is appended to the names of copied objects.
-	copySuffix = "fleetgate"
-	// copyLabel marks the copies of routes, so that external-dns can tell them from the originals.
+	envoyGatewayGroup = "gateway.envoyproxy.io"
+	// copyNameSuffix is appended to the names of copied objects.
+	copyNameSuffix = "fleetgate"
+	// copyLabel marks the converted copies of routes, so that external-dns can tell them from the originals.
 	copyLabel = "fleetgate.io/converted-from"
 )
 
@@ -32,9 +32,9 @@ type Map = convert.Map
 var routeKinds = []string{"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"}
 
 // Origin converts Envoy Gateway's own objects and the Gateway API objects that Envoy Gateway serves.
-var Origin = convert.Origin{Name: "envoy-gateway", Kinds: kinds(), Convert: run}
+var Origin = convert.Origin{Name: "envoy-gateway", Kinds: inputKinds(), Convert: convertInput}
 
-func kinds() []convert.Kind {
+func inputKinds() []convert.Kind {
 	all := []convert.Kind{{Version: "v1", Name: "ConfigMap", Resource: "configmaps", Optional: true},
 		{Version: "v1", Name: "Service", Resource: "services", Optional: true}}
 	add := func(group string, versions []string, names ...string) {
@@ -46,7 +46,7 @@ func kinds() []convert.Kind {
 			}
 		}
 	}
-	add(group, []string{"v1alpha1"}, "SecurityPolicy", "BackendTrafficPolicy", "ClientTrafficPolicy", "HTTPRouteFilter",
+	add(envoyGatewayGroup, []string{"v1alpha1"}, "SecurityPolicy", "BackendTrafficPolicy", "ClientTrafficPolicy", "HTTPRouteFilter",
 		"Backend", "EnvoyProxy", "EnvoyExtensionPolicy", "EnvoyPatchPolicy")
 	add(convert.GatewayGroup, []string{"v1"}, "GatewayClass", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute",
 		"BackendTLSPolicy")
@@ -57,17 +57,19 @@ func kinds() []convert.Kind {
 	return all
 }
 
-// ref identifies an object. If section is set, it identifies one of the object's listeners or rules.
-type ref struct{ kind, namespace, name, section string }
+// objectRef identifies an object. If section is set, it identifies one of the object's listeners or rules.
+type objectRef struct{ kind, namespace, name, section string }
 
-func refTo(o convert.Object) ref { return ref{o.GetKind(), o.GetNamespace(), o.GetName(), ""} }
+func refTo(o convert.Object) objectRef {
+	return objectRef{o.GetKind(), o.GetNamespace(), o.GetName(), ""}
+}
 
-func (r ref) withSection(section string) ref {
+func (r objectRef) withSection(section string) objectRef {
 	r.section = section
 	return r
 }
 
-func (r ref) String() string { return r.kind + " " + r.namespace + "/" + r.name }
+func (r objectRef) String() string { return r.kind + " " + r.namespace + "/" + r.name }
 
 // converter holds the state of one conversion.
 type converter struct {
@@ -75,39 +77,40 @@ type converter struct {
 	options convert.Options
 	out     *convert.Result
 
-	parents          map[ref]*parent // the Gateways and ListenerSets of Envoy Gateway
+	parents          map[objectRef]*parent // the Gateways and ListenerSets of Envoy Gateway
 	routes           []*route
 	trackers         []*fieldTracker
 	trialCache       trialCache
-	securityPolicies map[ref]*securityPolicy // by target
-	trafficPolicies  map[ref]*traffic
-	clientPolicies   map[ref]*clientPolicy
-	deniedTargets    map[ref]string // the reason, for each target of a policy that cannot be converted
-	backends         map[ref]*backend
-	ports            convert.PortPolicies
+	securityPolicies map[objectRef]*securityPolicy // by target
+	trafficPolicies  map[objectRef]*convertedTrafficPolicy
+	clientPolicies   map[objectRef]*clientPolicy
+	deniedTargets    map[objectRef]string // why to deny requests, by target of an unconvertible policy
+	backends         map[objectRef]*backend
+	portPolicies     convert.PortPolicies
 	xBackendNames    map[string]string // keyed by namespace and content
 	addedGrants      map[string]bool   // references that the new ReferenceGrants allow
-	filters          map[ref]*routeFilter
-	classes          map[ref]*gatewayClass // keyed by EnvoyProxy, or by GatewayClass if there is no EnvoyProxy
-	added            map[ref]bool          // the objects of the output
-	knownTargets     map[string]bool       // input objects that a policy may target, keyed by ref.String
+	filters          map[objectRef]*routeFilter
+	classes          map[objectRef]*gatewayClass // keyed by EnvoyProxy, or by GatewayClass if there is no EnvoyProxy
+	// output objects; the sections "reserved" and "used" mark taken names and used input
+	added        map[objectRef]bool
+	knownTargets map[string]bool // input objects that a policy may target, keyed by ref.String
 }
 
-func run(in *convert.Input, o convert.Options, out *convert.Result) error {
-	c := &converter{in: in, options: o, out: out, parents: map[ref]*parent{}, deniedTargets: map[ref]string{},
-		backends: map[ref]*backend{}, filters: map[ref]*routeFilter{}, classes: map[ref]*gatewayClass{},
-		added: map[ref]bool{}, knownTargets: map[string]bool{}, trialCache: trialCache{},
-		xBackendNames: map[string]string{}, addedGrants: map[string]bool{}, ports: convert.PortPolicies{}}
+func convertInput(in *convert.Input, o convert.Options, out *convert.Result) error {
+	c := &converter{in: in, options: o, out: out, parents: map[objectRef]*parent{}, deniedTargets: map[objectRef]string{},
+		backends: map[objectRef]*backend{}, filters: map[objectRef]*routeFilter{}, classes: map[objectRef]*gatewayClass{},
+		added: map[objectRef]bool{}, knownTargets: map[string]bool{}, trialCache: trialCache{},
+		xBackendNames: map[string]string{}, addedGrants: map[string]bool{}, portPolicies: convert.PortPolicies{}}
 	parents := c.findParents()
 	if len(parents) == 0 && !c.hasEnvoyGatewayObjects() {
 		return nil
 	}
 	c.findRoutes()
 	reportDefaults(out.NotesForSubject("Envoy Gateway's defaults"))
-	c.securityPolicies = attachPolicies(c, "SecurityPolicy", c.convertSecurity)
+	c.securityPolicies = attachPolicies(c, "SecurityPolicy", c.convertSecurityPolicy)
 	c.trafficPolicies = attachPolicies(c, "BackendTrafficPolicy", c.convertTraffic)
-	c.clientPolicies = attachPolicies(c, "ClientTrafficPolicy", c.convertClient)
-	c.denyExtensions()
+	c.clientPolicies = attachPolicies(c, "ClientTrafficPolicy", c.convertClientPolicy)
+	c.denyExtensionTargets()
 	c.planSecurityPlacement()
 	c.writeParents(parents)
 	for i, r := range c.routes {
@@ -122,35 +125,35 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 }
 
 func (c *converter) hasEnvoyGatewayObjects() bool {
-	return slices.ContainsFunc(kinds(), func(k convert.Kind) bool {
-		return k.Group == group && len(c.in.All(group, k.Name)) > 0
+	return slices.ContainsFunc(inputKinds(), func(k convert.Kind) bool {
+		return k.Group == envoyGatewayGroup && len(c.in.All(envoyGatewayGroup, k.Name)) > 0
 	})
 }
 
-// add adds an object to the output, unless the output already has an object with that kind and name.
-func (c *converter) add(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) {
-	if key := (ref{kind, namespace, name, ""}); !c.added[key] {
+// addOutputObject adds an object to the output, unless the output already has an object with that kind and name.
+func (c *converter) addOutputObject(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) {
+	if key := (objectRef{kind, namespace, name, ""}); !c.added[key] {
 		c.added[key] = true
 		from.Add(convert.New(apiVersion, kind, namespace, name, spec))
 	}
 }
 
-// unusedName reserves and returns a name that is unique among the output objects of a kind.
-func (c *converter) unusedName(kind, namespace string, parts ...string) string {
+// reserveName reserves and returns a name that is unique among the output objects of a kind.
+func (c *converter) reserveName(kind, namespace string, parts ...string) string {
 	name := convert.Name(parts...)
-	for n := 2; c.added[ref{kind, namespace, name, "reserved"}]; n++ {
+	for n := 2; c.added[objectRef{kind, namespace, name, "reserved"}]; n++ {
 		name = convert.Name(append(slices.Clone(parts), text(n))...)
 	}
-	c.added[ref{kind, namespace, name, "reserved"}] = true
+	c.added[objectRef{kind, namespace, name, "reserved"}] = true
 	return name
 }
 
-// reportUnused reports the objects that nothing in the input refers to. An object outside the input may still refer to
-// them, but its absence is reported elsewhere: a Gateway without its class denies requests, and so does a route without
-// its Gateway.
+// reportUnused reports each EnvoyProxy, HTTPRouteFilter and Backend that nothing in the input refers to as having no
+// effect. This is safe even if the referring object is just missing from the input: a Gateway whose class is missing
+// denies requests, and so does a route whose Gateway is missing.
 func (c *converter) reportUnused() {
 	for _, kind := range []string{"EnvoyProxy", "HTTPRouteFilter", "Backend"} {
-		for _, o := range c.in.All(group, kind) {
+		for _, o := range c.in.All(envoyGatewayGroup, kind) {
 			if !c.added[refTo(o).withSection("used")] {
 				c.out.NotesFor(o).NoEffect("", "nothing that was converted refers to it")
 			}
@@ -158,22 +161,22 @@ func (c *converter) reportUnused() {
 	}
 }
 
-// get returns one of Envoy Gateway's objects, and marks it as used.
-func (c *converter) get(r ref) (convert.Object, bool) {
+// getAndMarkUsed returns one of Envoy Gateway's objects, and marks it as used.
+func (c *converter) getAndMarkUsed(r objectRef) (convert.Object, bool) {
 	c.added[r.withSection("used")] = true
-	return c.in.Get(group, r.kind, r.namespace, r.name)
+	return c.in.Get(envoyGatewayGroup, r.kind, r.namespace, r.name)
 }
 
 // parseRef parses an object reference. kind and namespace are the defaults for omitted fields.
-func parseRef(reference any, kind, namespace string) ref {
+func parseRef(reference any, kind, namespace string) objectRef {
 	m, _ := reference.(Map)
-	return ref{cmp.Or(text(m["kind"]), kind), cmp.Or(text(m["namespace"]), namespace), text(m["name"]),
+	return objectRef{cmp.Or(text(m["kind"]), kind), cmp.Or(text(m["namespace"]), namespace), text(m["name"]),
 		text(m["sectionName"])}
 }
 
 func reportDefaults(n *convert.Notes) {
 	for _, d := range [][2]string{
-		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + copySuffix + ". Between " +
+		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + copyNameSuffix + ". Between " +
 			"equal matches of two routes, the copy that is created first wins"},
 		{"request timeout", "a response may take longer than 15 s, unless the rule has timeouts.request"},
 		{"X-Forwarded-For", "a client's own Forwarded, X-Real-IP and X-Forwarded-* headers are removed, unless " +

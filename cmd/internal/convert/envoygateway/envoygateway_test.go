@@ -91,7 +91,7 @@ spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: web, port: 80}]
 func policy(kind, target, spec string) string {
 	name := map[string]string{"Gateway": "edge", "HTTPRoute": "web"}[target]
 	return fmt.Sprintf("%s---\napiVersion: %s/v1alpha1\nkind: %s\nmetadata: {name: p}\nspec: {targetRefs: [{kind: %s, "+
-		"name: %s}], %s}\n", served, group, kind, target, name, spec)
+		"name: %s}], %s}\n", served, envoyGatewayGroup, kind, target, name, spec)
 }
 
 func TestWhatMayRestrictAccessDenies(t *testing.T) {
@@ -143,7 +143,7 @@ func TestWhatMayRestrictAccessDenies(t *testing.T) {
 
 func TestRouteOfAnUnknownGatewayDenies(t *testing.T) {
 	_, route, _ := strings.Cut(served, "---\n")
-	if out := string(converted(t, route+"---\napiVersion: "+group+"/v1alpha1\nkind: Backend\nmetadata: {name: a}\n").
+	if out := string(converted(t, route+"---\napiVersion: "+envoyGatewayGroup+"/v1alpha1\nkind: Backend\nmetadata: {name: a}\n").
 		Manifests); !strings.Contains(out, "the policies of Gateway default/edge are unknown") {
 		t.Error(out)
 	}
@@ -172,7 +172,7 @@ func TestRulesOfAddresses(t *testing.T) {
 		spec := Map{"defaultAction": action(), "rules": rules}
 		c := &converter{out: &convert.Result{}}
 		f := c.readSpec(convert.Object{Unstructured: convert.New("", "SecurityPolicy", "", "", spec)})
-		lists, _ := authorization(f, nil)["addresses"].(Map)
+		lists, _ := convertAuthorization(f, nil)["addresses"].(Map)
 		allow, _ := lists["allow"].([]netip.Prefix)
 		deny, _ := lists["deny"].([]netip.Prefix)
 		for _, client := range []netip.Addr{address(), address(), address(), netip.IPv6Loopback()} {

@@ -15,7 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// fieldTracker tracks which fields of an object have a verdict.
+// fieldTracker tracks which fields of an Envoy Gateway object have a convert.Verdict, so that the remaining fields can
+// be reported as not converted.
 type fieldTracker struct {
 	notes      *convert.Notes
 	object     convert.Object
@@ -30,21 +31,22 @@ type fieldTracker struct {
 	lossless         bool              // no field has been lost so far
 }
 
-// field is a value in an object. It may be absent.
+// field is a value at a path in an Envoy Gateway object. The value is nil if the object does not set it.
 type field struct {
 	*fieldTracker
 	path  string
 	value any
 }
 
-// readSpec returns the spec of an object. restricting lists the path prefixes of the fields that may restrict access.
-// Losing one of these fields, or a field that contains one, sets denyReason.
+// readSpec returns the spec of an object, and starts tracking its fields. restricting lists the path prefixes of the
+// fields that may restrict access. If one of these fields, or a field that contains one, is not converted, denyReason
+// is set.
 func (c *converter) readSpec(o convert.Object, restricting ...string) field {
 	r := &fieldTracker{notes: c.out.NotesFor(o), object: o, hasVerdict: map[string]bool{}, visited: map[string]bool{},
 		lostRestrictions: map[string]string{}, trialCache: c.trialCache, lossless: true,
 		restrictsAccess: func(path string) bool {
 			return slices.ContainsFunc(restricting, func(prefix string) bool {
-				return strings.HasPrefix(path, prefix) || isWithin(prefix, path)
+				return strings.HasPrefix(path, prefix) || isPathWithin(prefix, path)
 			})
 		}}
 	c.trackers = append(c.trackers, r)
@@ -96,52 +98,54 @@ func (f field) items() (out []field) {
 
 func (f field) isSet() bool { return f.value != nil && f.value != false }
 
-// take returns the value, and records that it is converted exactly.
-func (f field) take() any {
+// takeValue returns the value, and records that it is converted exactly.
+func (f field) takeValue() any {
 	if f.value != nil && !f.hasVerdict[f.path] {
 		f.hasVerdict[f.path], f.exactPaths = true, append(f.exactPaths, f.path)
 	}
 	return f.value
 }
 
-// peek returns a scalar as a string, without recording a verdict.
-func (f field) peek() string { return text(f.value) }
+// peekText returns a scalar as a string, without recording a verdict.
+func (f field) peekText() string { return text(f.value) }
 
-// text is like take, but returns a scalar as a string.
-func (f field) text() string {
-	if f.peek() != "" {
-		f.take()
+// takeText returns a scalar as a string. Unless the string is empty, it records that the field is converted exactly.
+func (f field) takeText() string {
+	if f.peekText() != "" {
+		f.takeValue()
 	}
-	return f.peek()
+	return f.peekText()
 }
 
-// texts is like take, but returns a list of scalars as strings.
-func (f field) texts() (out []string) {
+// takeTexts returns a list of scalars as strings, and records that the list is converted exactly.
+func (f field) takeTexts() (out []string) {
 	for _, item := range f.items() {
-		if item.peek() == "" {
+		if item.peekText() == "" {
 			return nil
 		}
-		out = append(out, item.peek())
+		out = append(out, item.peekText())
 	}
 	if out != nil {
-		f.take()
+		f.takeValue()
 	}
 	return out
 }
 
-// seconds is like take, but returns a duration in whole seconds, rounded up. It returns nil if f is not a duration.
-func (f field) seconds() any {
-	d, err := time.ParseDuration(f.peek())
+// takeSeconds returns a duration in whole seconds, rounded up, and records that it is converted exactly. It returns nil
+// if f is not a duration.
+func (f field) takeSeconds() any {
+	d, err := time.ParseDuration(f.peekText())
 	if err != nil {
 		return nil
 	}
-	f.take()
+	f.takeValue()
 	return int64(math.Ceil(d.Seconds()))
 }
 
-// clampDuration is like text, but clamps a duration to the range from shortest to longest.
+// clampDuration returns a duration as a string, clamped to the range from shortest to longest. It records a difference
+// if it changes the duration, and an exact conversion otherwise.
 func (f field) clampDuration(shortest, longest string) string {
-	d, err := time.ParseDuration(f.text())
+	d, err := time.ParseDuration(f.takeText())
 	least, _ := time.ParseDuration(shortest) // cannot fail: both bounds are constants
 	most, _ := time.ParseDuration(longest)
 	switch {
@@ -152,13 +156,13 @@ func (f field) clampDuration(shortest, longest string) string {
 		f.markDifferent("it becomes " + longest + ", the longest that Fleetgate allows")
 		return longest
 	}
-	return f.peek()
+	return f.peekText()
 }
 
-// ignore leaves the field out of the report if it has one of the given values, such as a default that the API server
+// ignoreIfOneOf leaves the field out of the report if it has one of the given values, such as a default that the API server
 // fills in.
-func (f field) ignore(values ...string) {
-	if slices.Contains(values, f.peek()) {
+func (f field) ignoreIfOneOf(values ...string) {
+	if slices.Contains(values, f.peekText()) {
 		f.hasVerdict[f.path] = true
 	}
 }
@@ -216,10 +220,10 @@ func (f field) recordLoss(remedy string) {
 // retractVerdicts withdraws the exact verdicts on the field and its nested fields, and marks the conversion as lossy.
 func (f field) retractVerdicts() {
 	f.hasVerdict[f.path], f.lossless = true, false
-	f.exactPaths = slices.DeleteFunc(f.exactPaths, func(path string) bool { return isWithin(path, f.path) })
+	f.exactPaths = slices.DeleteFunc(f.exactPaths, func(path string) bool { return isPathWithin(path, f.path) })
 }
 
-func isWithin(path, parent string) bool {
+func isPathWithin(path, parent string) bool {
 	rest, ok := strings.CutPrefix(path, parent)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }
@@ -250,8 +254,8 @@ func (f field) markRestLost() {
 	}
 }
 
-// restrictions returns the paths and values of the policy's fields that may restrict access. It records no verdicts.
-func (f field) restrictions() (out []string) {
+// accessRestrictions returns the paths and values of the policy's fields that may restrict access. It records no verdicts.
+func (f field) accessRestrictions() (out []string) {
 	m, isMap := f.value.(Map)
 	switch {
 	case strings.HasPrefix(f.path, "spec.target") || !f.restrictsAccess(f.path):
@@ -260,7 +264,7 @@ func (f field) restrictions() (out []string) {
 		return []string{f.path + "=" + jsonKey(f.value)}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m)) {
-		out = append(out, field{f.fieldTracker, f.path + "." + name, m[name]}.restrictions()...)
+		out = append(out, field{f.fieldTracker, f.path + "." + name, m[name]}.accessRestrictions()...)
 	}
 	return out
 }

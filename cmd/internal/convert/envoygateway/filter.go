@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// routeFilter is a converted HTTPRouteFilter.
+// convertRouteFilter is a converted HTTPRouteFilter.
 type routeFilter struct {
 	name            string // name of the RouteFilter, or "" if none is needed
 	usesBackendHost bool   // the Host header is rewritten to the backend's hostname
@@ -20,7 +20,7 @@ type routeFilter struct {
 }
 
 // convertFilters converts the filters of holder, which is a rule or one of its backendRefs. A filter that cannot be
-// converted is left unchanged, so that Fleetgate responds with 500.
+// converted is left unchanged. Fleetgate cannot resolve such a filter, and responds with 500 rather than skip it.
 func (w ruleWriter) convertFilters(holder, rule Map) {
 	filters, _ := holder["filters"].([]any)
 	delete(holder, "filters")
@@ -28,7 +28,7 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 	for _, filter := range mapsIn(filters) {
 		if mirror, ok := filter["requestMirror"].(Map); ok {
 			backend, _ := mirror["backendRef"].(Map)
-			w.convertBackend(backend)
+			w.retargetBackendRef(backend)
 		}
 		if filter["type"] != "ExtensionRef" {
 			w.convertModifiers(filter)
@@ -36,7 +36,7 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 			continue
 		}
 		target := parseRef(filter["extensionRef"], "", w.route.GetNamespace())
-		f := w.routeFilter(target)
+		f := w.convertRouteFilter(target)
 		if f == nil || f.usesBackendHost && w.backendHostname(holder, rule) == "" {
 			w.notes.NotConverted("spec.rules", target.String()+" is not in the input, or not converted for these "+
 				"backends. Its rule answers 500")
@@ -59,7 +59,8 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 	}
 }
 
-// backendHostname returns the hostname of a backendRef, or of a rule's only backendRef. It returns "" if there is none.
+// backendHostname returns the hostname of holder if it is a backendRef. If holder is a rule, it returns the hostname of
+// the rule's only backendRef. It returns "" if there is no such hostname.
 func (w ruleWriter) backendHostname(holder, rule Map) string {
 	if backends := mapsIn(rule["backendRefs"]); holder["name"] == nil || holder["backendRefs"] != nil {
 		if len(backends) != 1 {
@@ -67,31 +68,31 @@ func (w ruleWriter) backendHostname(holder, rule Map) string {
 		}
 		holder = backends[0]
 	}
-	if b := w.backend(parseRef(holder, "Service", w.route.GetNamespace())); b != nil {
+	if b := w.convertBackendObject(parseRef(holder, "Service", w.route.GetNamespace())); b != nil {
 		return b.hostname
 	}
 	return ""
 }
 
-// routeFilter converts an HTTPRouteFilter and caches the result. It returns nil if the conversion fails.
-func (c *converter) routeFilter(target ref) *routeFilter {
+// convertRouteFilter converts an HTTPRouteFilter and caches the result. It returns nil if the conversion fails.
+func (c *converter) convertRouteFilter(target objectRef) *routeFilter {
 	f, known := c.filters[target]
-	o, found := c.get(target)
+	o, found := c.getAndMarkUsed(target)
 	if known || !found || target.kind != "HTTPRouteFilter" {
 		return f
 	}
 	spec := c.readSpec(o)
-	f = &routeFilter{usesBackendHost: spec.at("urlRewrite.hostname.type").peek() == "Backend"}
+	f = &routeFilter{usesBackendHost: spec.at("urlRewrite.hostname.type").peekText() == "Backend"}
 	if f.usesBackendHost {
-		spec.at("urlRewrite.hostname").take()
+		spec.at("urlRewrite.hostname").takeValue()
 		spec.at("urlRewrite.hostname").markDifferent("the backend does not get X-Forwarded-Host")
 	}
-	spec.at("urlRewrite.path.type").ignore("ReplaceRegexMatch")
-	out := compact(Map{"regexRewrite": regexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})
+	spec.at("urlRewrite.path.type").ignoreIfOneOf("ReplaceRegexMatch")
+	out := compact(Map{"regexRewrite": convertRegexRewrite(spec.at("urlRewrite.path.replaceRegexMatch"))})
 	if direct := spec.at("directResponse"); direct.isSet() {
 		out = Map{"directResponse": compact(mergeMaps(c.convertBody(direct),
-			Map{"status": direct.at("statusCode").take()}))}
-		f.responseHeaders = headerModifier(direct.at("header"), envoy.Response)
+			Map{"status": direct.at("statusCode").takeValue()}))}
+		f.responseHeaders = convertHeaderChanges(direct.at("header"), envoy.Response)
 	}
 	if len(out) > 0 {
 		spec.validate("RouteFilter", out)
@@ -100,23 +101,23 @@ func (c *converter) routeFilter(target ref) *routeFilter {
 	if !spec.lossless {
 		f = nil
 	} else if len(out) > 0 {
-		f.name = c.unusedName("RouteFilter", o.GetNamespace(), o.GetName())
-		c.add(spec.notes, convert.FleetgateAPI, "RouteFilter", o.GetNamespace(), f.name, out)
+		f.name = c.reserveName("RouteFilter", o.GetNamespace(), o.GetName())
+		c.addOutputObject(spec.notes, convert.FleetgateAPI, "RouteFilter", o.GetNamespace(), f.name, out)
 	}
 	c.filters[target] = f
 	return f
 }
 
-var groupReference = regexp.MustCompile(`\\([0-9])`)
+var backreferencePattern = regexp.MustCompile(`\\([0-9])`)
 
-// regexRewrite converts a regular expression path rewrite. Envoy Gateway replaces every match, and writes group
-// references as \1.
-func regexRewrite(f field) Map {
+// convertRegexRewrite converts a regular expression path rewrite. Envoy Gateway replaces every match and refers to a
+// capture group as \1, whereas Fleetgate replaces one match at the start of the path and uses ${1}.
+func convertRegexRewrite(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
-	pattern, replacement := f.at("pattern").text(), f.at("substitution").text()
-	if first := groupReference.FindString(replacement); first != "" && strings.HasPrefix(replacement, first) {
+	pattern, replacement := f.at("pattern").takeText(), f.at("substitution").takeText()
+	if first := backreferencePattern.FindString(replacement); first != "" && strings.HasPrefix(replacement, first) {
 		if moved, ok := moveSlashBeforeGroup(pattern, atoi(first[1:])); ok {
 			pattern, replacement = moved, strings.ReplaceAll(replacement, first, "/"+first)
 		}
@@ -129,7 +130,7 @@ func regexRewrite(f field) Map {
 	case !strings.HasPrefix(pattern, "^"):
 		f.at("pattern").markDifferent("it matches once, and only at the beginning of the path")
 	}
-	replacement = groupReference.ReplaceAllString(strings.ReplaceAll(replacement, "$", "$$"), "$${$1}")
+	replacement = backreferencePattern.ReplaceAllString(strings.ReplaceAll(replacement, "$", "$$"), "$${$1}")
 	return Map{"pattern": pattern, "replacement": replacement}
 }
 

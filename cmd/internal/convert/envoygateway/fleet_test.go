@@ -83,7 +83,7 @@ func TestServicesAndWorkloads(t *testing.T) {
 				object("EnvoyProxy", "own", "mergeType: StrategicMerge, provider: {kubernetes: {envoyHpa: "+
 					"{maxReplicas: 9}}}") +
 				object("Gateway", "edge", "gatewayClassName: own, listeners: ["+plainListener+"], infrastructure: "+
-					"{parametersRef: {group: "+group+", kind: EnvoyProxy, name: own}}")},
+					"{parametersRef: {group: "+envoyGatewayGroup+", kind: EnvoyProxy, name: own}}")},
 		"a label of applications": {has: []string{"- app\n"}, in: object("Gateway", "edge",
 			"gatewayClassName: eg, listeners: ["+plainListener+"], infrastructure: {labels: {app: a, team: b}}")},
 		"a bootstrap": {in: withProxy("bootstrap: {type: Merge, value: 'stats_flush_interval: 9s'}"),

@@ -14,15 +14,15 @@ import (
 // parent is a Gateway or a ListenerSet.
 type parent struct {
 	convert.Object
-	spec       Map
-	copyName   string
-	gateway    *parent // itself for a Gateway; nil for a ListenerSet whose Gateway is not in the input
-	listeners  []*listener
-	members    []*parent     // Gateways only: the Gateway itself, its ListenerSets and its mergedGateways
-	class      *gatewayClass // Gateways only
-	perPortTLS []Map         // Gateways only: tls.frontend.perPort entries from ClientTrafficPolicies
-	// With mergeGateways, a Gateway's copy becomes a ListenerSet of the copy of mergedInto. The merged Gateway keeps
-	// its own policies.
+	spec           Map
+	outputName     string
+	gateway        *parent // itself for a Gateway; nil for a ListenerSet whose Gateway is not in the input
+	listeners      []*listener
+	listenerOwners []*parent     // Gateways only: the Gateway itself, its ListenerSets and its mergedGateways
+	class          *gatewayClass // Gateways only
+	perPortTLS     []Map         // Gateways only: tls.frontend.perPort entries from ClientTrafficPolicies
+	// If Envoy Gateway's mergeGateways is set, several Gateways share their Envoys. This Gateway then becomes a
+	// ListenerSet of mergedInto in the output, and keeps its own policies. mergedGateways is the reverse relation.
 	mergedInto     *parent
 	mergedGateways []*parent
 	// policiesOnRoutes is set if the Gateway's SecurityPolicies move to its routes, because a route overrides them.
@@ -41,12 +41,12 @@ type listener struct {
 }
 
 // policyTargets returns the targets through which a policy can apply to the listener, most specific first.
-func (l *listener) policyTargets() []ref {
+func (l *listener) policyTargets() []objectRef {
 	own := refTo(l.parent.Object)
 	if l.parent.gateway == l.parent || l.parent.gateway == nil {
-		return []ref{own.withSection(l.name), own}
+		return []objectRef{own.withSection(l.name), own}
 	}
-	return []ref{own.withSection(l.name), own, refTo(l.parent.gateway.Object)}
+	return []objectRef{own.withSection(l.name), own, refTo(l.parent.gateway.Object)}
 }
 
 // findParents returns the Gateways that Envoy Gateway serves, followed by their ListenerSets.
@@ -58,7 +58,7 @@ func (c *converter) findParents() (parents []*parent) {
 			p.spec, _ = o.Object["spec"].(Map)
 			if kind == "Gateway" {
 				class, known := c.in.Get(convert.GatewayGroup, "GatewayClass", "", text(p.spec["gatewayClassName"]))
-				if !strings.HasPrefix(text(fieldAt(class, "spec", "controllerName")), group+"/") &&
+				if !strings.HasPrefix(text(fieldAt(class, "spec", "controllerName")), envoyGatewayGroup+"/") &&
 					(known || !mayBeOwn) {
 					continue
 				}
@@ -75,40 +75,40 @@ func (c *converter) findParents() (parents []*parent) {
 	return parents
 }
 
-func (c *converter) isInInput(r ref) bool {
+func (c *converter) isInInput(r objectRef) bool {
 	_, known := c.in.Get(convert.GatewayGroup, r.kind, r.namespace, r.name)
 	return known
 }
 
 func (c *converter) addParent(p *parent) {
-	p.copyName = c.unusedName(p.GetKind(), p.GetNamespace(), p.GetName(), copySuffix)
+	p.outputName = c.reserveName(p.GetKind(), p.GetNamespace(), p.GetName(), copyNameSuffix)
 	for _, l := range mapsIn(p.spec["listeners"]) {
 		p.listeners = append(p.listeners, &listener{parent: p, name: text(l["name"]), protocol: text(l["protocol"]),
 			port: text(l["port"]), hostname: text(l["hostname"]),
 			terminatesTLS: l["protocol"] == "TLS" && valueAt(l, "tls", "mode") != "Passthrough"})
 	}
 	if p.gateway != nil {
-		p.gateway.members = append(p.gateway.members, p)
+		p.gateway.listenerOwners = append(p.gateway.listenerOwners, p)
 	}
 	c.parents[refTo(p.Object)], c.knownTargets[refTo(p.Object).String()] = p, true
 }
 
-// copyKind returns the kind of the parent's copy in the output.
-func (p *parent) copyKind() string {
+// outputKind returns the kind of the parent's copy in the output.
+func (p *parent) outputKind() string {
 	if p.mergedInto != nil {
 		return "ListenerSet"
 	}
 	return p.GetKind()
 }
 
-// targetRef returns a policy targetRef for the parent's copy, or for one of its listeners.
+// targetRef returns a policy targetRef for the converted Gateway or ListenerSet, or for one of its listeners.
 func (p *parent) targetRef(section string) Map {
-	return convert.Target(p.copyKind(), p.copyName, section)
+	return convert.Target(p.outputKind(), p.outputName, section)
 }
 
 // allListeners returns the listeners that the Envoys of a Gateway serve.
 func (p *parent) allListeners() (all []*listener) {
-	for _, member := range p.members {
+	for _, member := range p.listenerOwners {
 		all = append(all, member.listeners...)
 	}
 	return all
@@ -134,13 +134,13 @@ func (c *converter) writeParents(parents []*parent) {
 	}
 }
 
-// infrastructureFields returns the addresses and infrastructure fields of a Gateway's copy.
+// infrastructureFields returns spec.addresses and spec.infrastructure for the converted Gateway.
 func (p *parent) infrastructureFields() Map {
 	var addresses []any
-	if p.class.address != "" {
-		addresses = append(addresses, Map{"value": p.class.address})
+	if p.class.loadBalancerIP != "" {
+		addresses = append(addresses, Map{"value": p.class.loadBalancerIP})
 	}
-	for _, member := range p.members {
+	for _, member := range p.listenerOwners {
 		for _, address := range mapsIn(member.spec["addresses"]) {
 			if !slices.ContainsFunc(addresses, func(a any) bool { return valueAt(a, "value") == address["value"] }) {
 				addresses = append(addresses, address)
@@ -162,11 +162,11 @@ func (p *parent) infrastructureFields() Map {
 	return out
 }
 
-// writeParent adds the copy of a Gateway or ListenerSet. fleet holds the EnvoyFleet fields converted from a Gateway's
-// ClientTrafficPolicies.
+// writeParent adds the converted Gateway or ListenerSet to the output. fleet holds the EnvoyFleet fields converted from
+// a Gateway's ClientTrafficPolicies.
 func (c *converter) writeParent(p *parent, fleet Map) {
 	n, copied := c.out.NotesFor(p.Object), convert.Copy(p.Object)
-	copied.SetName(p.copyName)
+	copied.SetName(p.outputName)
 	spec, _ := copied.Object["spec"].(Map)
 	if spec == nil {
 		n.NotConverted("spec", "it has none")
@@ -180,12 +180,12 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 	if p.class != nil {
 		c.writeClass(p.class)
 		denial = cmp.Or(denial, p.class.denyReason,
-			c.deniedTargets[ref{kind: "GatewayClass", name: text(spec["gatewayClassName"])}])
+			c.deniedTargets[objectRef{kind: "GatewayClass", name: text(spec["gatewayClassName"])}])
 	}
 	switch {
 	case p.mergedInto != nil:
 		copied.SetAPIVersion(convert.GatewayAPI)
-		copied.SetKind(p.copyKind())
+		copied.SetKind(p.outputKind())
 		copied.Object["spec"] = c.listenerSetSpec(p)
 	case p.class != nil:
 		c.completeGateway(p, spec, fleet)
@@ -196,7 +196,7 @@ func (c *converter) writeParent(p *parent, fleet Map) {
 	c.writeParentAccess(p, denial)
 	if t := c.trafficPolicies[refTo(p.Object)]; t != nil && p.gateway == p && len(t.spec) > 0 {
 		for _, section := range p.targetSections() {
-			c.writeTraffic(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), t.spec,
+			c.writeTrafficPolicy(t.notes, p.GetNamespace(), convert.Name(t.object.GetName(), section), t.spec,
 				p.targetRef(section))
 		}
 	}
@@ -213,26 +213,27 @@ func (p *parent) tracingServiceName() string {
 	return p.GetName() + "." + p.GetNamespace()
 }
 
-// retargetParentRef changes a parentRef to point to the parent's copy. If the parent is not in the input, it returns a
-// reason to deny requests.
+// retargetParentRef changes a parentRef to point to the converted Gateway or ListenerSet. If the original is not in the
+// input, its policies are unknown, so retargetParentRef returns a reason to deny requests.
 func (c *converter) retargetParentRef(n *convert.Notes, reference any, namespace string) (denial string) {
 	m, _ := reference.(Map)
 	target := parseRef(m, "Gateway", namespace).withSection("")
 	if p := c.parents[target]; p != nil {
-		m["name"] = p.copyName
+		m["name"] = p.outputName
 		if p.mergedInto != nil {
-			m["kind"] = p.copyKind()
+			m["kind"] = p.outputKind()
 		}
 		return ""
 	}
 	if m != nil {
-		m["name"] = convert.Name(target.name, copySuffix)
+		m["name"] = convert.Name(target.name, copyNameSuffix)
 	}
 	n.NotConverted("", target.String()+" is not in the input. Convert a Gateway, its policies and its routes together")
 	return "the policies of " + target.String() + " are unknown"
 }
 
-// completeGateway applies the class and the ClientTrafficPolicies to the spec of a Gateway's copy.
+// completeGateway fills in the spec of a converted Gateway with the settings from its GatewayClass and its
+// ClientTrafficPolicies.
 func (c *converter) completeGateway(g *parent, spec, fleet Map) {
 	n := c.out.NotesFor(g.Object)
 	spec["gatewayClassName"] = g.class.name
@@ -241,8 +242,8 @@ func (c *converter) completeGateway(g *parent, spec, fleet Map) {
 	}
 	maps.Copy(spec, g.infrastructureFields())
 	if len(fleet) > 0 {
-		name := c.unusedName("EnvoyFleet", g.GetNamespace(), g.copyName)
-		c.add(n, convert.FleetgateAPI, "EnvoyFleet", g.GetNamespace(), name, fleet)
+		name := c.reserveName("EnvoyFleet", g.GetNamespace(), g.outputName)
+		c.addOutputObject(n, convert.FleetgateAPI, "EnvoyFleet", g.GetNamespace(), name, fleet)
 		infrastructure, _ := spec["infrastructure"].(Map)
 		spec["infrastructure"] = mergeMaps(infrastructure,
 			Map{"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet", "name": name}})

@@ -12,14 +12,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// headerModifier converts the header changes in a policy or an HTTPRouteFilter. It returns nil if there are none.
-func headerModifier(f field, direction envoy.Direction) Map {
+// convertHeaderChanges converts the header changes in a policy or an HTTPRouteFilter. It returns nil if there are none.
+func convertHeaderChanges(f field, direction envoy.Direction) Map {
 	out := Map{}
 	for _, operation := range []string{"remove", "set", "add"} {
 		for _, change := range f.at(operation).items() {
-			if problem := headerProblem(operation, change.take(), direction); problem != "" {
+			if problem := headerProblem(operation, change.takeValue(), direction); problem != "" {
 				change.markLost(problem)
-			} else if problem := changeHeader(out, operation, change.value); problem != "" {
+			} else if problem := addHeaderChange(out, operation, change.value); problem != "" {
 				change.markLostNoDeny(problem)
 			}
 		}
@@ -27,8 +27,9 @@ func headerModifier(f field, direction envoy.Direction) Map {
 	return compactOrNil(out)
 }
 
-// convertModifiers converts the header modifiers in a rule's filter. It keeps a request header change that Fleetgate
-// rejects, so that the rule responds with 500, since the backend may rely on that header.
+// convertModifiers converts the header modifiers in a rule's filter. A request header change that Fleetgate rejects is
+// kept, which makes the rule respond with 500. That is safer than dropping the change, since the backend may rely on
+// it.
 func (w ruleWriter) convertModifiers(filter Map) {
 	for name, in := range map[string]envoy.Direction{"requestHeaderModifier": envoy.Request,
 		"responseHeaderModifier": envoy.Response} {
@@ -42,9 +43,9 @@ func (w ruleWriter) convertModifiers(filter Map) {
 			for _, change := range changes {
 				problem := headerProblem(operation, change, in)
 				if problem == "" {
-					problem = changeHeader(out, operation, change)
+					problem = addHeaderChange(out, operation, change)
 				} else if in == envoy.Request {
-					appendTo(out, operation, change)
+					appendToListField(out, operation, change)
 					problem += ". Until then, its rule answers 500"
 				}
 				if problem != "" {
@@ -66,26 +67,26 @@ func headerProblem(operation string, change any, in envoy.Direction) string {
 	return fmt.Sprintf("the header %s cannot be changed: %v", name, err)
 }
 
-// changeHeader adds a header change to modifier, and returns a message if the change is lost. Envoy Gateway expands
-// command operators in values, but Fleetgate would send them literally. A header that is set to an operator is removed
-// instead, so that clients cannot forge it.
-func changeHeader(modifier Map, operation string, change any) (problem string) {
+// addHeaderChange adds a header change to modifier, and returns a message if the change cannot be converted. That
+// happens if the value has an Envoy command operator, which Envoy Gateway expands but Fleetgate would send literally.
+// If the change sets the header, the header is removed instead, so that clients cannot forge it.
+func addHeaderChange(modifier Map, operation string, change any) (problem string) {
 	name, value := headerName(change), text(valueAt(change, "value"))
 	switch {
-	case slices.ContainsFunc(commandOperator.FindAllString(value, -1), func(op string) bool { return op != "%%" }):
+	case slices.ContainsFunc(commandOperatorPattern.FindAllString(value, -1), func(op string) bool { return op != "%%" }):
 		if operation == "set" && !slices.Contains(changedHeaders(modifier), name) {
-			appendTo(modifier, "remove", name)
+			appendToListField(modifier, "remove", name)
 		}
 		return "the header " + name + " is left out, since a value is text, without Envoy's operators. Backends find " +
 			"the client in X-Forwarded-For"
 	case strings.Contains(value, "%%"):
 		change = mergeMaps(change.(Map), Map{"value": strings.ReplaceAll(value, "%%", "%")})
 	}
-	appendTo(modifier, operation, change)
+	appendToListField(modifier, operation, change)
 	return ""
 }
 
-func appendTo(m Map, name string, item any) {
+func appendToListField(m Map, name string, item any) {
 	list, _ := m[name].([]any)
 	m[name] = append(list, item)
 }
@@ -106,35 +107,38 @@ func changedHeaders(modifier Map) (names []string) {
 	return sortedSet(names)
 }
 
-// addResponseHeaders merges modifier, which may be nil, into the rule's ResponseHeaderModifier. On a conflict, modifier
-// wins.
+// addResponseHeaders merges the given header changes, which may be nil, into the rule's ResponseHeaderModifier. On a
+// conflict, the given changes win.
 func addResponseHeaders(rule, modifier Map) {
 	if modifier != nil {
-		own := modifierOf(rule, "ResponseHeaderModifier", "responseHeaderModifier")
+		own := ensureHeaderModifier(rule, "ResponseHeaderModifier", "responseHeaderModifier")
 		maps.Copy(own, combineModifiers(own, modifier))
 	}
 }
 
-// addRequestHeaders merges modifier, which may be nil, into the rule's RequestHeaderModifier. On a conflict, the rule
-// wins.
+// addRequestHeaders merges the given header changes, which may be nil, into the rule's RequestHeaderModifier. On a
+// conflict, the rule's own changes win.
 func addRequestHeaders(rule, modifier Map) {
 	if modifier != nil {
-		own := modifierOf(rule, "RequestHeaderModifier", "requestHeaderModifier")
+		own := ensureHeaderModifier(rule, "RequestHeaderModifier", "requestHeaderModifier")
 		maps.Copy(own, combineModifiers(modifier, own))
 	}
 }
 
-// modifierOf returns the rule's header modifier of a kind. It adds an empty modifier if the rule has none.
-func modifierOf(rule Map, kind, name string) Map {
+// ensureHeaderModifier returns the rule's header modifier of a kind. It adds an empty modifier if the rule has none.
+func ensureHeaderModifier(rule Map, kind, name string) Map {
 	if filterOf(rule, kind) == nil {
 		addFilter(rule, Map{"type": kind, name: Map{}})
 	}
 	return filterOf(rule, kind)
 }
 
-// combineModifiers returns one modifier that replaces first followed by second. A modifier removes headers before it
-// sets or adds any, and each of its lists can name a header only once. So a change in first is dropped if second has
-// the same operation for that header, or removes the header, or sets a header that first adds.
+// combineModifiers returns one header modifier that stands for applying first and then second. A modifier removes
+// headers before it sets or adds any, and each of its lists can name a header only once. So a change in first is
+// dropped if second:
+//   - has the same operation for that header,
+//   - removes the header, or
+//   - sets a header that first adds.
 func combineModifiers(first, second Map) Map {
 	out := Map{}
 	for operation, overriding := range map[string][]string{"remove": {"remove"}, "set": {"remove", "set"},
@@ -169,7 +173,7 @@ func (r *route) matchesOnHeader(header string) bool {
 // policiesUseHeader reports whether a SecurityPolicy or a rate limit for the route on a listener may read or set the
 // header.
 func (c *converter) policiesUseHeader(r *route, l *listener, header string) bool {
-	return c.securityUsesHeader(r, l, header) || slices.ContainsFunc(r.policyTargets(l), func(scope ref) bool {
+	return c.securityUsesHeader(r, l, header) || slices.ContainsFunc(r.policyTargets(l), func(scope objectRef) bool {
 		return c.trafficPolicies[scope] != nil &&
 			mentionsName(fieldAt(c.trafficPolicies[scope].object, "spec", "rateLimit"), header)
 	})
@@ -177,7 +181,7 @@ func (c *converter) policiesUseHeader(r *route, l *listener, header string) bool
 
 // securityUsesHeader reports whether a SecurityPolicy for the route on a listener may read or set the header.
 func (c *converter) securityUsesHeader(r *route, l *listener, header string) bool {
-	return slices.ContainsFunc(r.policyTargets(l), func(scope ref) bool {
+	return slices.ContainsFunc(r.policyTargets(l), func(scope objectRef) bool {
 		s := c.securityPolicies[scope]
 		if s == nil {
 			return false

@@ -9,32 +9,32 @@ import (
 	"strings"
 )
 
-// limit is a converted rate limit rule. Its fields are exported so that routePlan.key can marshal them.
-type limit struct {
-	Spec      Map     // an element of an AccessPolicy's rateLimits
-	Selectors []match // the limit counts requests that match any selector; nil means all requests
+// rateLimit is a converted rate limit rule. Its fields are exported so that routePlan.key can marshal them.
+type rateLimit struct {
+	Spec      Map          // an element of an AccessPolicy's convertRateLimits
+	Selectors []routeMatch // the limit counts requests that match any selector; nil means all requests
 	Local     bool
 }
 
 // isFallback reports whether the limit counts only the requests that no other local limit selects.
-func (l limit) isFallback() bool {
+func (l rateLimit) isFallback() bool {
 	return l.Local && l.Selectors == nil && !l.distinguishesClients()
 }
 
 // distinguishesClients reports whether the limit counts each client separately, or applies only to certain clients.
-func (l limit) distinguishesClients() bool { return l.Spec["by"] != nil || l.Spec["match"] != nil }
+func (l rateLimit) distinguishesClients() bool { return l.Spec["by"] != nil || l.Spec["match"] != nil }
 
-func (l limit) readsAddresses() bool {
+func (l rateLimit) readsAddresses() bool {
 	return l.Spec["match"] != nil || valueAt(l.Spec, "by", "type") == "Address"
 }
 
-// appliesTo reports whether the limit counts all requests that match m.
-func (l limit) appliesTo(m match) bool {
-	return l.Selectors == nil || slices.ContainsFunc(l.Selectors, func(s match) bool { return s.covers(m) })
+// appliesTo reports whether the limit counts every request that satisfies the given match.
+func (l rateLimit) appliesTo(m routeMatch) bool {
+	return l.Selectors == nil || slices.ContainsFunc(l.Selectors, func(s routeMatch) bool { return s.covers(m) })
 }
 
-func rateLimits(f field) (limits []limit) {
-	f.at("type").take()
+func convertRateLimits(f field) (limits []rateLimit) {
+	f.at("type").takeValue()
 	for _, scope := range []string{"local", "global"} {
 		for _, rule := range f.at(scope + ".rules").items() {
 			if shadow := rule.at("shadowMode"); scope == "local" && rule.at("clientSelectors").items() == nil {
@@ -44,9 +44,9 @@ func rateLimits(f field) (limits []limit) {
 					"when you want it enforced")
 				continue
 			}
-			l := limit{Spec: convertRate(rule.at("limit")), Local: scope == "local"}
+			l := rateLimit{Spec: convertRate(rule.at("limit")), Local: scope == "local"}
 			l.convertSelectors(rule.at("clientSelectors"))
-			rule.at("xRateLimitHeaders").ignore("Off")
+			rule.at("xRateLimitHeaders").ignoreIfOneOf("Off")
 			rule.at("xRateLimitHeaders").markTuningDifferent("responses have no X-RateLimit headers")
 			if !l.Local {
 				l.Spec["scope"] = "Global"
@@ -59,8 +59,8 @@ func rateLimits(f field) (limits []limit) {
 			limits = append(limits, l)
 		}
 	}
-	if slices.ContainsFunc(limits, limit.isFallback) &&
-		slices.ContainsFunc(limits, func(l limit) bool { return l.Local && l.distinguishesClients() }) {
+	if slices.ContainsFunc(limits, rateLimit.isFallback) &&
+		slices.ContainsFunc(limits, func(l rateLimit) bool { return l.Local && l.distinguishesClients() }) {
 		f.at("local").markDifferent("the rule without selectors may also count requests that another counts by client")
 	}
 	if limits != nil && f.denyReason == "" {
@@ -71,7 +71,7 @@ func rateLimits(f field) (limits []limit) {
 
 // convertRate returns the request count and the period of a limit. A monthly or yearly limit becomes a daily limit.
 func convertRate(f field) Map {
-	requests, unit := f.at("requests").take(), f.at("unit").text()
+	requests, unit := f.at("requests").takeValue(), f.at("unit").takeText()
 	if days := map[string]int{"Month": 30, "Year": 365}[unit]; days > 0 && atoi(text(requests)) >= days {
 		requests, unit = atoi(text(requests))/days, "Day"
 		f.at("unit").markDifferent(fmt.Sprintf("it becomes %d a day, since there is no longer period", requests))
@@ -84,18 +84,18 @@ const selectorRemedy = "a limit selects requests as the match of a rule does, an
 
 // convertSelectors sets which requests the limit counts, and the key by which it counts them. A request must match all
 // selectors.
-func (l *limit) convertSelectors(f field) {
+func (l *rateLimit) convertSelectors(f field) {
 	var keys []Map
-	selects := []match{matchAll}
+	selects := []routeMatch{matchAll}
 	for _, selector := range f.items() {
 		if source := selector.at("sourceCIDR"); source.isSet() {
 			keys = append(keys, l.convertSourceCIDR(source)...)
 		}
 		for _, header := range selector.at("headers").items() {
-			if header.at("type").peek() == "Distinct" {
-				header.at("type").take()
+			if header.at("type").peekText() == "Distinct" {
+				header.at("type").takeValue()
 				header.markDifferent("requests without the header count as one client")
-				keys = append(keys, Map{"type": "Header", "name": header.at("name").text()})
+				keys = append(keys, Map{"type": "Header", "name": header.at("name").takeText()})
 			}
 		}
 		for _, alternatives := range selectorMatches(selector) {
@@ -115,9 +115,9 @@ func (l *limit) convertSelectors(f field) {
 
 // convertSourceCIDR applies a sourceCIDR selector to the limit. It returns a key if the limit counts each address
 // separately, and nil if all addresses share one counter.
-func (l *limit) convertSourceCIDR(source field) (keys []Map) {
+func (l *rateLimit) convertSourceCIDR(source field) (keys []Map) {
 	var differences []string
-	switch cidr := source.at("value").text(); {
+	switch cidr := source.at("value").takeText(); {
 	case cidr == "0.0.0.0/0" || cidr == "::/0":
 		differences = append(differences, "applies to both families of addresses")
 	case l.Spec["match"] != nil:
@@ -125,7 +125,7 @@ func (l *limit) convertSourceCIDR(source field) (keys []Map) {
 	default:
 		l.Spec["match"] = Map{"addresses": []string{cidr}}
 	}
-	if source.at("type").text() == "Distinct" {
+	if source.at("type").takeText() == "Distinct" {
 		keys, differences = []Map{{"type": "Address"}}, append(differences, "counts IPv6 clients by their /64 network")
 	}
 	source.at("invert").markLost(selectorRemedy)
@@ -135,48 +135,49 @@ func (l *limit) convertSourceCIDR(source field) (keys []Map) {
 	return keys
 }
 
-// rewrittenHeader matches the headers that a rule does not see as the client sent them.
-var rewrittenHeader = regexp.MustCompile(`_|^(:|host$|forwarded$|x-real-ip$|x-forwarded-|x-envoy-)`)
+// rewrittenHeaderPattern matches the names of the headers that Envoy may change or remove before it matches a route
+// rule.
+var rewrittenHeaderPattern = regexp.MustCompile(`_|^(:|host$|forwarded$|x-real-ip$|x-forwarded-|x-envoy-)`)
 
 // selectorMatches returns a selector's conditions as lists of alternatives. A request must satisfy one match from each
 // list.
-func selectorMatches(selector field) (all [][]match) {
-	var methods []match
+func selectorMatches(selector field) (all [][]routeMatch) {
+	var methods []routeMatch
 	for _, method := range selector.at("methods").items() {
-		methods = append(methods, parseMatch(Map{"method": method.at("value").text()}))
+		methods = append(methods, parseMatch(Map{"method": method.at("value").takeText()}))
 	}
 	if methods != nil {
 		all = append(all, methods)
 	}
 	add := func(f field, condition Map) {
 		if m := parseMatch(condition); f.validate("HTTPRoute", Map{"matches": []Map{m.spec()}}) {
-			all = append(all, []match{m})
+			all = append(all, []routeMatch{m})
 		}
 	}
-	if path := selector.at("path"); path.at("type").peek() == "RegularExpression" {
+	if path := selector.at("path"); path.at("type").peekText() == "RegularExpression" {
 		path.markLost(selectorRemedy)
 	} else if path.isSet() {
-		add(path, Map{"path": Map{"type": path.at("type").text(), "value": path.at("value").text()}})
+		add(path, Map{"path": Map{"type": path.at("type").takeText(), "value": path.at("value").takeText()}})
 	}
 	for _, list := range []string{"headers", "queryParams"} {
 		for _, f := range selector.at(list).items() {
 			switch {
-			case list == "headers" && f.at("type").peek() == "Distinct":
-			case f.at("type").peek() == "Distinct" ||
-				list == "headers" && rewrittenHeader.MatchString(strings.ToLower(f.at("name").peek())):
+			case list == "headers" && f.at("type").peekText() == "Distinct":
+			case f.at("type").peekText() == "Distinct" ||
+				list == "headers" && rewrittenHeaderPattern.MatchString(strings.ToLower(f.at("name").peekText())):
 				f.markLost(selectorRemedy)
 			default:
-				add(f, Map{list: []any{Map{"type": f.at("type").text(), "name": f.at("name").text(),
-					"value": f.at("value").text()}}})
+				add(f, Map{list: []any{Map{"type": f.at("type").takeText(), "name": f.at("name").takeText(),
+					"value": f.at("value").takeText()}}})
 			}
 		}
 	}
 	return all
 }
 
-// intersectMatches returns the matches for requests that satisfy both a match in a and a match in b. It returns nil if
-// matches cannot express the intersection.
-func intersectMatches(a, b []match) (out []match) {
+// intersectMatches returns the pairwise intersections of two lists of matches, which select the requests that both
+// lists select. It returns nil if an intersection cannot be expressed as a match.
+func intersectMatches(a, b []routeMatch) (out []routeMatch) {
 	for _, x := range a {
 		for _, y := range b {
 			switch both, relation := x.intersect(y); relation {

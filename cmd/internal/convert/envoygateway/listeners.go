@@ -10,7 +10,7 @@ import (
 
 // clientPolicyOf returns the ClientTrafficPolicy of a listener, or an empty policy if there is none.
 func (c *converter) clientPolicyOf(l *listener) *clientPolicy {
-	return cmp.Or(mostSpecific(c.clientPolicies, l.policyTargets()...), &clientPolicy{})
+	return cmp.Or(mostSpecificPolicy(c.clientPolicies, l.policyTargets()...), &clientPolicy{})
 }
 
 // isAffectedBy reports whether the named EnvoyFleet field has an effect on the listener.
@@ -36,18 +36,18 @@ func (c *converter) applyClientPolicies(g *parent) Map {
 			l.noClientIPReason = p.noClientIPReason
 		}
 	}
-	fleet := c.commonSettings(listeners)
+	fleet := c.commonFleetSettings(listeners)
 	g.perPortTLS = c.perPortValidation(g, listeners)
 	c.adjustHTTP3(g, fleet)
 	return fleet
 }
 
-// adjustHTTP3 removes HTTP/3 from a fleet that cannot serve it. Otherwise, if numTrustedHops is set, it lets HTTP/3
-// bypass the trusted proxies.
+// adjustHTTP3 removes HTTP/3 from an EnvoyFleet spec if the Gateway cannot serve it. Otherwise, if numTrustedHops is
+// set, it sets bypassProxies, so that HTTP/3 clients connect directly and their X-Forwarded-For is not trusted.
 func (c *converter) adjustHTTP3(g *parent, fleet Map) {
 	var sources []field
 	for _, l := range g.allListeners() {
-		if p := c.clientPolicyOf(l); p.fleet["http3"] != nil {
+		if p := c.clientPolicyOf(l); p.fleetSpec["http3"] != nil {
 			sources = append(sources, p.root().at("http3"))
 		}
 	}
@@ -66,17 +66,17 @@ func (c *converter) adjustHTTP3(g *parent, fleet Map) {
 	}
 }
 
-// commonSettings returns the EnvoyFleet fields on which all listeners of a Gateway agree. It marks the remaining fields
+// commonFleetSettings returns the EnvoyFleet fields on which all listeners of a Gateway agree. It marks the remaining fields
 // as lost.
-func (c *converter) commonSettings(listeners []*listener) Map {
+func (c *converter) commonFleetSettings(listeners []*listener) Map {
 	all, common := Map{}, Map{}
 	for _, l := range listeners {
-		maps.Copy(all, c.clientPolicyOf(l).fleet)
+		maps.Copy(all, c.clientPolicyOf(l).fleetSpec)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		values := map[string]any{}
 		for _, l := range listeners {
-			if value := c.clientPolicyOf(l).fleet[name]; l.isAffectedBy(name) {
+			if value := c.clientPolicyOf(l).fleetSpec[name]; l.isAffectedBy(name) {
 				values[jsonKey(value)], common[name] = value, value
 			}
 		}
@@ -88,19 +88,19 @@ func (c *converter) commonSettings(listeners []*listener) Map {
 	return compact(common)
 }
 
-// markSettingLost marks the source of an EnvoyFleet field as lost. Only a lost TLS setting denies requests, because
-// only the TLS defaults accept clients that the setting rejected. Losing a path setting is safe, because a normalized
-// path is checked by the rules for its normal form.
+// markSettingLost marks the ClientTrafficPolicy fields from which the named EnvoyFleet field comes as lost, so that
+// Fleetgate's default applies. Only a lost TLS setting denies requests, because only the TLS defaults accept clients
+// that the setting rejected. Losing a path setting is safe: Fleetgate normalizes the path before it applies any rule.
 func (c *converter) markSettingLost(name string, listeners []*listener) {
 	for _, l := range listeners {
 		p := c.clientPolicyOf(l)
-		if p.fleet[name] == nil || !l.isAffectedBy(name) {
+		if p.fleetSpec[name] == nil || !l.isAffectedBy(name) {
 			continue
 		}
 		p.root().sourceField(name).recordLoss("it applies to all listeners of a Gateway or to none. " +
 			"Move the listeners that differ to a Gateway of their own")
 		why := "spec." + name + " of " + p.object.String() + " is not converted"
-		switch value := p.fleet[name]; name {
+		switch value := p.fleetSpec[name]; name {
 		case "clientIPDetection", "proxyProtocol":
 			l.noClientIPReason = why
 		case "tls":
@@ -115,21 +115,21 @@ func (c *converter) markSettingLost(name string, listeners []*listener) {
 func (c *converter) perPortValidation(g *parent, listeners []*listener) (ports []Map) {
 	seen, mixed := map[string]string{}, map[string]bool{}
 	for _, l := range listeners {
-		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" && first != jsonKey(c.clientPolicyOf(l).validation) {
+		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" && first != jsonKey(c.clientPolicyOf(l).clientCertValidation) {
 			mixed[l.port] = true
 		} else if l.protocol == "HTTPS" {
-			seen[l.port] = jsonKey(c.clientPolicyOf(l).validation)
+			seen[l.port] = jsonKey(c.clientPolicyOf(l).clientCertValidation)
 		}
 	}
 	for _, l := range listeners {
 		switch p := c.clientPolicyOf(l); {
-		case p.validation == nil || !l.isAffectedBy("tls"):
+		case p.clientCertValidation == nil || !l.isAffectedBy("tls"):
 		case mixed[l.port] || l.protocol == "TLS" || l.parent.GetNamespace() != g.GetNamespace():
 			p.root().at("tls.clientValidation").recordLoss("a Gateway validates the clients of all HTTPS listeners " +
 				"of a port alike. Give the listener " + l.name + " a port or a Gateway of its own")
 			l.denyReason = "the listener " + l.name + " would accept clients without a certificate"
 		case seen[l.port] != "":
-			ports = append(ports, Map{"port": atoi(l.port), "tls": Map{"validation": p.validation}})
+			ports = append(ports, Map{"port": atoi(l.port), "tls": Map{"validation": p.clientCertValidation}})
 			seen[l.port] = ""
 		}
 	}
@@ -166,8 +166,9 @@ func http3Problem(g *parent, fleet Map) string {
 	return ""
 }
 
-// earlyHeaderDenyReason returns why a listener must deny requests without earlyRequestHeaders. It returns "" if the
-// listener's rules can make the same header changes.
+// earlyHeaderDenyReason returns a reason to deny a listener's requests if a route match or a policy uses a header that
+// earlyRequestHeaders changes. Fleetgate changes headers only after matching and checking a request, so clients could
+// choose that header. Otherwise, it returns "".
 func (c *converter) earlyHeaderDenyReason(l *listener, p *clientPolicy) string {
 	if !l.isHTTP() {
 		return ""

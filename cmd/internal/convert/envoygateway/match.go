@@ -9,49 +9,49 @@ import (
 	"strings"
 )
 
-// match is an HTTPRoute match with defaults applied. Its fields are exported so that routePlan.key can marshal them.
-type match struct {
-	Path           condition
-	Method         string               // empty matches any method
-	Headers, Query map[string]condition // keyed by name; header names are lowercase
+// routeMatch is an HTTPRoute match with defaults applied. Its fields are exported so that routePlan.key can marshal them.
+type routeMatch struct {
+	Path           matchCondition
+	Method         string                    // empty matches any method
+	Headers, Query map[string]matchCondition // keyed by name; header names are lowercase
 }
 
-// condition is the match type and value for a path, a header or a query parameter.
-type condition struct{ Type, Value string }
+// matchCondition is the match type and value for a path, a header or a query parameter.
+type matchCondition struct{ Type, Value string }
 
 var matchAll = parseMatch(nil)
 
-func parseMatch(spec Map) match {
-	m := match{Method: text(spec["method"]), Headers: map[string]condition{}, Query: map[string]condition{},
-		Path: condition{cmp.Or(text(valueAt(spec, "path", "type")), "PathPrefix"),
+func parseMatch(spec Map) routeMatch {
+	m := routeMatch{Method: text(spec["method"]), Headers: map[string]matchCondition{}, Query: map[string]matchCondition{},
+		Path: matchCondition{cmp.Or(text(valueAt(spec, "path", "type")), "PathPrefix"),
 			cmp.Or(text(valueAt(spec, "path", "value")), "/")}}
 	if m.Path.Type == "PathPrefix" {
 		m.Path.Value = cmp.Or(strings.TrimSuffix(m.Path.Value, "/"), "/")
 	}
 	// Iterate backward, because the first condition for a name wins.
 	for _, h := range slices.Backward(mapsIn(spec["headers"])) {
-		m.Headers[strings.ToLower(text(h["name"]))] = condition{cmp.Or(text(h["type"]), "Exact"), text(h["value"])}
+		m.Headers[strings.ToLower(text(h["name"]))] = matchCondition{cmp.Or(text(h["type"]), "Exact"), text(h["value"])}
 	}
 	for _, q := range slices.Backward(mapsIn(spec["queryParams"])) {
-		m.Query[text(q["name"])] = condition{cmp.Or(text(q["type"]), "Exact"), text(q["value"])}
+		m.Query[text(q["name"])] = matchCondition{cmp.Or(text(q["type"]), "Exact"), text(q["value"])}
 	}
 	return m
 }
 
 // matchesOf returns the matches of a rule. A rule without matches yields matchAll.
-func matchesOf(rule Map) (all []match) {
+func matchesOf(rule Map) (all []routeMatch) {
 	for _, spec := range mapsIn(rule["matches"]) {
 		all = append(all, parseMatch(spec))
 	}
 	if all == nil {
-		return []match{matchAll}
+		return []routeMatch{matchAll}
 	}
 	return all
 }
 
 // spec returns the match in the form of an HTTPRouteMatch.
-func (m match) spec() Map {
-	list := func(conditions map[string]condition) (out []Map) {
+func (m routeMatch) spec() Map {
+	list := func(conditions map[string]matchCondition) (out []Map) {
 		for _, name := range slices.Sorted(maps.Keys(conditions)) {
 			out = append(out, Map{"type": conditions[name].Type, "name": name, "value": conditions[name].Value})
 		}
@@ -61,8 +61,8 @@ func (m match) spec() Map {
 		"headers": list(m.Headers), "queryParams": list(m.Query)})
 }
 
-// matchRelation says whether one request can satisfy two matches. The relation of two matches is the maximum of the
-// relations of their paths, headers and queries.
+// matchRelation says whether one request can satisfy two matches. The constants are ordered from overlapping to
+// disjoint, so the relation of two matches is the maximum of the relations of their paths, headers and queries.
 type matchRelation int
 
 const (
@@ -73,18 +73,18 @@ const (
 
 // intersect returns the match for the requests that satisfy both m and other. The match is valid only if the relation
 // is overlapping.
-func (m match) intersect(other match) (match, matchRelation) {
+func (m routeMatch) intersect(other routeMatch) (routeMatch, matchRelation) {
 	path, ofPaths := intersectPaths(m.Path, other.Path)
 	headers, ofHeaders := intersectConditions(m.Headers, other.Headers)
 	query, ofQueries := intersectConditions(m.Query, other.Query)
 	if m.Method != "" && other.Method != "" && m.Method != other.Method {
-		return match{}, disjoint
+		return routeMatch{}, disjoint
 	}
-	return match{path, cmp.Or(m.Method, other.Method), headers, query}, max(ofPaths, ofHeaders, ofQueries)
+	return routeMatch{path, cmp.Or(m.Method, other.Method), headers, query}, max(ofPaths, ofHeaders, ofQueries)
 }
 
-func intersectPaths(a, b condition) (condition, matchRelation) {
-	includes := func(wide, narrow condition) bool {
+func intersectPaths(a, b matchCondition) (matchCondition, matchRelation) {
+	includes := func(wide, narrow matchCondition) bool {
 		return wide == narrow || wide.Type == "PathPrefix" && (wide.Value == "/" ||
 			narrow.Type != "RegularExpression" && strings.HasPrefix(narrow.Value+"/", wide.Value+"/"))
 	}
@@ -99,9 +99,10 @@ func intersectPaths(a, b condition) (condition, matchRelation) {
 	return a, disjoint
 }
 
-// intersectConditions merges two sets of conditions. Like Envoy Gateway's rate limits, it disregards requests that
-// repeat a name with a different value.
-func intersectConditions(a, b map[string]condition) (out map[string]condition, r matchRelation) {
+// intersectConditions merges two sets of header or query conditions. It treats two different exact values for one name
+// as disjoint. Like Envoy Gateway's rate limits, it thus disregards a request that sends the name twice, once with each
+// value.
+func intersectConditions(a, b map[string]matchCondition) (out map[string]matchCondition, r matchRelation) {
 	out = maps.Clone(a)
 	for name, theirs := range b {
 		switch own, has := a[name]; {
@@ -116,21 +117,21 @@ func intersectConditions(a, b map[string]condition) (out map[string]condition, r
 	return out, r
 }
 
-func (m match) equal(other match) bool {
+func (m routeMatch) equal(other routeMatch) bool {
 	return m.Path == other.Path && m.Method == other.Method && maps.Equal(m.Headers, other.Headers) &&
 		maps.Equal(m.Query, other.Query)
 }
 
 // covers reports whether every request that satisfies other also satisfies m.
-func (m match) covers(other match) bool {
+func (m routeMatch) covers(other routeMatch) bool {
 	both, relation := m.intersect(other)
 	return relation == overlapping && both.equal(other)
 }
 
-// compare orders matches by Gateway API precedence: the greater match wins. The result is not meaningful for regular
+// comparePrecedence orders matches by Gateway API precedence: the greater match wins. The result is not meaningful for regular
 // expression paths.
-func (m match) compare(other match) int {
-	rank := func(m match) []int {
+func (m routeMatch) comparePrecedence(other routeMatch) int {
+	rank := func(m routeMatch) []int {
 		return []int{slices.Index([]string{"Exact"}, m.Path.Type), len(m.Path.Value), min(len(m.Method), 1),
 			len(m.Headers), len(m.Query)}
 	}

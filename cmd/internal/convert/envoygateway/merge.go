@@ -10,8 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// mergeGateways lets the Gateways of a class with mergeGateways share their Envoys. Each Gateway merges into the oldest
-// compatible Gateway. A Gateway that would lose a setting by merging keeps its own Envoys.
+// mergeGateways converts Envoy Gateway's mergeGateways setting, with which the Gateways of a class share their Envoys.
+// Each such Gateway becomes a ListenerSet of the oldest compatible Gateway. A Gateway that would lose a setting that
+// way keeps its own Envoys.
 func (c *converter) mergeGateways(parents []*parent) {
 	gateways := slices.DeleteFunc(slices.Clone(parents), func(p *parent) bool {
 		return p.class == nil || !p.class.mergeGateways.isSet() || p.spec == nil
@@ -21,7 +22,7 @@ func (c *converter) mergeGateways(parents []*parent) {
 	})
 	hosts, taken := map[*gatewayClass][]*parent{}, map[*gatewayClass][]*listener{}
 	for _, g := range gateways {
-		c.denyConflicts(g, taken[g.class])
+		c.denyConflictingListeners(g, taken[g.class])
 		taken[g.class] = append(taken[g.class], g.allListeners()...)
 		i := slices.IndexFunc(hosts[g.class], func(host *parent) bool { return c.mergeProblem(host, g) == "" })
 		if i >= 0 {
@@ -38,8 +39,8 @@ func (c *converter) mergeGateways(parents []*parent) {
 }
 
 func (c *converter) mergeInto(host, g *parent) {
-	g.mergedInto, g.copyName = host, c.unusedName("ListenerSet", g.GetNamespace(), g.GetName(), copySuffix)
-	host.mergedGateways, host.members = append(host.mergedGateways, g), append(host.members, g)
+	g.mergedInto, g.outputName = host, c.reserveName("ListenerSet", g.GetNamespace(), g.GetName(), copyNameSuffix)
+	host.mergedGateways, host.listenerOwners = append(host.mergedGateways, g), append(host.listenerOwners, g)
 	c.out.NotesFor(g.Object).Different("", "it becomes a ListenerSet of the copy of "+host.String()+". "+
 		"Tools that read Gateways, such as cert-manager and external-dns, must be told to read ListenerSets")
 }
@@ -47,7 +48,7 @@ func (c *converter) mergeInto(host, g *parent) {
 // mergeProblem returns why the Gateway g cannot become a ListenerSet of host, or "" if it can.
 func (c *converter) mergeProblem(host, g *parent) string {
 	for _, p := range []*parent{host, g} {
-		if len(p.members) > 1+len(p.mergedGateways) ||
+		if len(p.listenerOwners) > 1+len(p.mergedGateways) ||
 			cmp.Or(text(valueAt(p.spec, "allowedListeners", "namespaces", "from")), "None") != "None" {
 			return p.String() + " has ListenerSets, which its policies must cover. Make them Gateways"
 		}
@@ -60,12 +61,12 @@ func (c *converter) mergeProblem(host, g *parent) string {
 	}
 	for _, l := range g.listeners {
 		own := c.clientPolicyOf(l)
-		if own.validation != nil && l.isAffectedBy("tls") && g.GetNamespace() != host.GetNamespace() {
+		if own.clientCertValidation != nil && l.isAffectedBy("tls") && g.GetNamespace() != host.GetNamespace() {
 			return "the authorities of its clients are in another namespace. Move it to " + host.GetNamespace()
 		}
 		for _, other := range host.allListeners() {
 			if name := conflictingSetting(l, other, own, c.clientPolicyOf(other)); name != "" {
-				return "their ClientTrafficPolicies differ in " + cmp.Or(sourcePaths[name], name) +
+				return "their ClientTrafficPolicies differ in " + cmp.Or(sourcePathsByOutputField[name], name) +
 					". Give both the same"
 			}
 		}
@@ -77,20 +78,20 @@ func (c *converter) mergeProblem(host, g *parent) string {
 // returns "" if there is none.
 func conflictingSetting(a, b *listener, ofA, ofB *clientPolicy) string {
 	if a.port == b.port && a.protocol == "HTTPS" && b.protocol == "HTTPS" &&
-		jsonKey(ofA.validation) != jsonKey(ofB.validation) {
+		jsonKey(ofA.clientCertValidation) != jsonKey(ofB.clientCertValidation) {
 		return "tls.clientValidation"
 	}
-	for _, name := range slices.Sorted(maps.Keys(mergeMaps(ofA.fleet, ofB.fleet))) {
-		if a.isAffectedBy(name) && b.isAffectedBy(name) && jsonKey(ofA.fleet[name]) != jsonKey(ofB.fleet[name]) {
+	for _, name := range slices.Sorted(maps.Keys(mergeMaps(ofA.fleetSpec, ofB.fleetSpec))) {
+		if a.isAffectedBy(name) && b.isAffectedBy(name) && jsonKey(ofA.fleetSpec[name]) != jsonKey(ofB.fleetSpec[name]) {
 			return name
 		}
 	}
 	return ""
 }
 
-// denyConflicts denies requests on the listeners that Envoy Gateway does not serve, because an older Gateway has the
+// denyConflictingListeners denies requests on the listeners that Envoy Gateway does not serve, because an older Gateway has the
 // same port and hostname. If the creation times are unknown, it denies requests on both listeners.
-func (c *converter) denyConflicts(g *parent, older []*listener) {
+func (c *converter) denyConflictingListeners(g *parent, older []*listener) {
 	for _, l := range g.allListeners() {
 		for _, other := range older {
 			if !listenersConflict(l, other) {
@@ -117,8 +118,9 @@ func listenersConflict(a, b *listener) bool {
 	return true
 }
 
-// targetSections returns the section names that a policy for the whole parent must target. A policy for a whole Gateway
-// would also apply to the Gateways merged into it, so in that case the policy targets each listener.
+// targetSections returns the section names that a policy must target to cover exactly this Gateway or ListenerSet.
+// Usually that is "", the whole object. If other Gateways are merged into this one, such a policy would apply to them
+// too, so targetSections returns the names of this Gateway's own listeners.
 func (p *parent) targetSections() (names []string) {
 	if p.mergedGateways == nil {
 		return []string{""}
@@ -143,12 +145,12 @@ func (c *converter) listenerSetSpec(g *parent) Map {
 			}
 		}
 	}
-	return Map{"parentRef": Map{"name": g.mergedInto.copyName, "namespace": g.mergedInto.GetNamespace()},
+	return Map{"parentRef": Map{"name": g.mergedInto.outputName, "namespace": g.mergedInto.GetNamespace()},
 		"listeners": g.spec["listeners"]}
 }
 
-// allowedListenersSpec returns the allowedListeners field of host. It allows only the namespaces of the merged
-// Gateways.
+// allowedListenersSpec returns the allowedListeners field of a Gateway that other Gateways are merged into as
+// ListenerSets. It allows only the namespaces of those Gateways.
 func allowedListenersSpec(host *parent) Map {
 	var namespaces []string
 	for _, g := range host.mergedGateways {

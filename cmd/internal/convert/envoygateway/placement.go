@@ -12,15 +12,18 @@ import (
 // inheritedSecurity returns the SecurityPolicy that a route without its own policy inherits on a listener, or nil. It
 // also reports whether the policy targets the Gateway rather than a ListenerSet.
 func (c *converter) inheritedSecurity(l *listener) (s *securityPolicy, ofGateway bool) {
-	s = mostSpecific(c.securityPolicies, l.policyTargets()...)
+	s = mostSpecificPolicy(c.securityPolicies, l.policyTargets()...)
 	return s, l.parent.gateway != nil &&
-		(l.parent.gateway == l.parent || mostSpecific(c.securityPolicies, l.policyTargets()[:2]...) == nil)
+		(l.parent.gateway == l.parent || mostSpecificPolicy(c.securityPolicies, l.policyTargets()[:2]...) == nil)
 }
 
-// planSecurityPlacement decides where each Gateway's SecurityPolicies are attached. In Envoy Gateway, a policy on a
-// route or a ListenerSet replaces the Gateway's policy. In Fleetgate, both would apply. So if any policy replaces the
-// Gateway's policies, the Gateway's policies move to the routes that inherit them. They cannot move if their Secrets
-// are in a different namespace than a route. They then stay on the Gateway, which allows no additional requests.
+// planSecurityPlacement decides whether each Gateway's converted SecurityPolicies attach to the Gateway or to its
+// routes.
+//
+// In Envoy Gateway, a policy on a route or a ListenerSet replaces the Gateway's policy. In Fleetgate, both would apply.
+// So if such a replacement exists, the Gateway's policies move to the routes that inherit them. The exception is a
+// Gateway policy that needs a Secret or ConfigMap outside the namespace of an inheriting route. Then the Gateway keeps
+// its policies, which is stricter than before but safe.
 func (c *converter) planSecurityPlacement() {
 	replacing, bound := map[*parent][]*securityPolicy{}, map[*parent]bool{}
 	for _, r := range c.routes {
@@ -31,12 +34,12 @@ func (c *converter) planSecurityPlacement() {
 			}
 			inherited, _ := c.inheritedSecurity(l)
 			for _, rule := range r.ruleNames() {
-				own := mostSpecific(c.securityPolicies, refTo(r.Object).withSection(rule), refTo(r.Object))
+				own := mostSpecificPolicy(c.securityPolicies, refTo(r.Object).withSection(rule), refTo(r.Object))
 				if own != nil && !own.mergesWithParent {
 					replacing[g] = append(replacing[g], own)
 				} else if inherited != above {
 					replacing[g] = append(replacing[g], inherited)
-				} else if above.namespaceBound && r.GetNamespace() != g.GetNamespace() {
+				} else if above.worksOnlyInOwnNamespace && r.GetNamespace() != g.GetNamespace() {
 					bound[g] = true
 				}
 			}
@@ -59,7 +62,7 @@ func (c *converter) gatewaySecurity(l *listener) *securityPolicy {
 	case nil:
 		return nil
 	case l.parent:
-		return mostSpecific(c.securityPolicies, l.policyTargets()...)
+		return mostSpecificPolicy(c.securityPolicies, l.policyTargets()...)
 	}
 	return c.securityPolicies[refTo(l.parent.gateway.Object)]
 }
@@ -71,7 +74,7 @@ func (c *converter) writeParentAccess(p *parent, denial string) {
 	switch {
 	case denial != "":
 		for _, section := range p.targetSections() {
-			c.deny(p, section, denial)
+			c.denyParentSection(p, section, denial)
 		}
 		return
 	case p.mergedGateways == nil:
@@ -85,10 +88,10 @@ func (c *converter) writeParentAccess(p *parent, denial string) {
 		s := c.securityPolicies[own.withSection(l.name)]
 		switch why := cmp.Or(l.denyReason, c.deniedTargets[own.withSection(l.name)], l.enforcementProblem(inherited)); {
 		case why != "":
-			c.deny(p, l.name, why)
+			c.denyParentSection(p, l.name, why)
 		case p.gateway == p && !p.policiesOnRoutes && inherited.wouldBlockL4(l):
-			c.add(inherited.notes, convert.FleetgateAPI, "AccessPolicy", p.GetNamespace(),
-				c.unusedName("AccessPolicy", p.GetNamespace(), inherited.object.GetName(), l.name),
+			c.addOutputObject(inherited.notes, convert.FleetgateAPI, "AccessPolicy", p.GetNamespace(),
+				c.reserveName("AccessPolicy", p.GetNamespace(), inherited.object.GetName(), l.name),
 				mergeMaps(inherited.l4AccessSpec(l), Map{"targetRefs": []Map{p.targetRef(l.name)}}))
 		case ofGateway && !p.gateway.policiesOnRoutes && inherited.wouldBlockL4(l):
 			c.out.NotesFor(p.Object).NotConverted("spec.listeners", l.name+" denies all connections, since L4 routes "+
@@ -102,9 +105,9 @@ func (c *converter) writeParentAccess(p *parent, denial string) {
 	}
 }
 
-func (c *converter) deny(p *parent, section, why string) {
+func (c *converter) denyParentSection(p *parent, section, why string) {
 	c.out.NotesFor(p.Object).Deny(p.GetNamespace(),
-		c.unusedName("AccessPolicy", p.GetNamespace(), p.copyName, section, "review"), why, p.targetRef(section))
+		c.reserveName("AccessPolicy", p.GetNamespace(), p.outputName, section, "review"), why, p.targetRef(section))
 }
 
 // writeSectionAccess adds the AccessPolicy of a Gateway or of one of its listeners. s may be nil.
@@ -116,9 +119,9 @@ func (c *converter) writeSectionAccess(p *parent, s *securityPolicy, section str
 		s.notes.Different("", "a route replaces it, and here would add to it. So the other routes name it, and a "+
 			"route that is added later is open unless it does too")
 	case s.denyReason != "":
-		c.deny(p, section, s.denyReason)
+		c.denyParentSection(p, section, s.denyReason)
 	default:
-		c.writeAccess(s, p.GetNamespace(), []Map{p.targetRef(section)})
+		c.writeAccessPolicy(s, p.GetNamespace(), []Map{p.targetRef(section)})
 	}
 }
 
@@ -155,9 +158,9 @@ func (s *securityPolicy) l4AccessSpec(l *listener) Map {
 	return Map{"addresses": s.access["addresses"]}
 }
 
-// writeTraffic adds a TrafficPolicy.
-func (c *converter) writeTraffic(n *convert.Notes, namespace, name string, spec, target Map) {
-	c.add(n, convert.FleetgateAPI, "TrafficPolicy", namespace, c.unusedName("TrafficPolicy", namespace, name),
+// writeTrafficPolicy adds a TrafficPolicy.
+func (c *converter) writeTrafficPolicy(n *convert.Notes, namespace, name string, spec, target Map) {
+	c.addOutputObject(n, convert.FleetgateAPI, "TrafficPolicy", namespace, c.reserveName("TrafficPolicy", namespace, name),
 		mergeMaps(spec, Map{"targetRefs": []Map{target}}))
 }
 

@@ -19,21 +19,21 @@ type routePlan struct {
 // rulePlan describes how the policies affect one rule.
 type rulePlan struct {
 	denyReason                      string
-	access                          []*securityPolicy // SecurityPolicies whose AccessPolicies the rule must refer to
+	accessPolicies                  []*securityPolicy // SecurityPolicies whose AccessPolicies the rule must refer to
 	externalAuth                    []*securityPolicy // SecurityPolicies whose ExternalAuth filter the rule needs
 	cors                            Map
-	traffic                         Map
-	ruleFields                      Map // retry and timeouts
-	limits                          []limit
+	trafficSpec                     Map
+	retryAndTimeouts                Map // retry and timeouts
+	limits                          []rateLimit
 	requestHeaders, responseHeaders Map // a RequestHeaderModifier and a ResponseHeaderModifier
 }
 
-// key returns a string that is the same for plans that produce the same objects.
+// key returns a string that is equal for two plans if they produce the same output objects.
 func (p *routePlan) key() string {
 	parts := []any{trafficOverrides(p.gatewayTraffic, p.routeTraffic)}
 	for _, r := range p.rules {
-		parts = append(parts, r.denyReason, fmt.Sprint(r.access, r.externalAuth), r.cors,
-			trafficOverrides(p.routeTraffic, r.traffic), r.ruleFields, r.limits, r.requestHeaders, r.responseHeaders)
+		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
+			trafficOverrides(p.routeTraffic, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders, r.responseHeaders)
 	}
 	return jsonKey(parts)
 }
@@ -43,34 +43,34 @@ func (s *securityPolicy) String() string { return s.object.String() }
 
 // planFor returns the plan for a route on a listener. l may be nil.
 func (c *converter) planFor(r *route, l *listener) *routePlan {
-	var scopes []ref
+	var scopes []objectRef
 	p := &routePlan{}
 	if l != nil {
 		scopes = l.policyTargets()
 		if l.parent.gateway != nil {
-			p.gatewayTraffic = cmp.Or(c.trafficPolicies[refTo(l.parent.gateway.Object)], &traffic{}).spec
+			p.gatewayTraffic = cmp.Or(c.trafficPolicies[refTo(l.parent.gateway.Object)], &convertedTrafficPolicy{}).spec
 		}
 	}
-	own, above := refTo(r.Object), mostSpecific(c.trafficPolicies, scopes...)
+	own, above := refTo(r.Object), mostSpecificPolicy(c.trafficPolicies, scopes...)
 	p.routeTraffic = effectiveTraffic(above, c.trafficPolicies[own]).spec
-	clients := cmp.Or(mostSpecific(c.clientPolicies, scopes...), &clientPolicy{})
+	clients := cmp.Or(mostSpecificPolicy(c.clientPolicies, scopes...), &clientPolicy{})
 	names := r.ruleNames()
 	if names == nil {
 		names = []string{""}
 	}
 	for _, name := range names {
-		t := effectiveTraffic(above, mostSpecific(c.trafficPolicies, own.withSection(name), own))
-		rule := rulePlan{denyReason: mostSpecific(c.deniedTargets, own.withSection(name), own), traffic: t.spec,
-			ruleFields: t.rule,
-			limits:     t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
+		t := effectiveTraffic(above, mostSpecificPolicy(c.trafficPolicies, own.withSection(name), own))
+		rule := rulePlan{denyReason: mostSpecificPolicy(c.deniedTargets, own.withSection(name), own), trafficSpec: t.spec,
+			retryAndTimeouts: t.routeRuleFields,
+			limits:           t.limits, requestHeaders: clients.requestHeaders, responseHeaders: clients.responseHeaders}
 		if t.fieldTracker != nil && !r.isL4() {
 			rule.denyReason = cmp.Or(rule.denyReason, t.denyReason)
 		}
-		if l != nil && l.noClientIPReason != "" && !r.isL4() && slices.ContainsFunc(t.limits, limit.readsAddresses) {
+		if l != nil && l.noClientIPReason != "" && !r.isL4() && slices.ContainsFunc(t.limits, rateLimit.readsAddresses) {
 			rule.denyReason = cmp.Or(rule.denyReason,
 				"a rate limit needs the address of the client, and "+l.noClientIPReason)
 		}
-		c.planSecurity(&rule, l, mostSpecific(c.securityPolicies, own.withSection(name), own))
+		c.planSecurity(&rule, l, mostSpecificPolicy(c.securityPolicies, own.withSection(name), own))
 		p.rules = append(p.rules, rule)
 	}
 	return p
@@ -78,12 +78,12 @@ func (c *converter) planFor(r *route, l *listener) *routePlan {
 
 // effectiveTraffic returns the BackendTrafficPolicy that applies to a rule, given the inherited policy and the rule's
 // own policy. Both may be nil.
-func effectiveTraffic(above, own *traffic) *traffic {
+func effectiveTraffic(above, own *convertedTrafficPolicy) *convertedTrafficPolicy {
 	if own == nil || above == nil || !own.mergesWithGateway {
-		return cmp.Or(own, above, &traffic{})
+		return cmp.Or(own, above, &convertedTrafficPolicy{})
 	}
-	out := &traffic{fieldTracker: own.fieldTracker, spec: mergeMaps(above.spec, own.spec),
-		rule: mergeMaps(above.rule, own.rule), limits: slices.Concat(above.limits, own.limits)}
+	out := &convertedTrafficPolicy{fieldTracker: own.fieldTracker, spec: mergeMaps(above.spec, own.spec),
+		routeRuleFields: mergeMaps(above.routeRuleFields, own.routeRuleFields), limits: slices.Concat(above.limits, own.limits)}
 	if above.denyReason != "" {
 		out.fieldTracker = above.fieldTracker
 	}
@@ -118,7 +118,7 @@ func (c *converter) planSecurity(rule *rulePlan, l *listener, own *securityPolic
 			}
 			rule.denyReason = cmp.Or(rule.denyReason, s.denyReason)
 			if s.access != nil {
-				rule.access = append(rule.access, s)
+				rule.accessPolicies = append(rule.accessPolicies, s)
 			}
 		}
 	}

@@ -100,7 +100,7 @@ func TestBackendSettings(t *testing.T) {
 		"a rewrite that the compiler refuses": {refused: true, verdicts: verdicts{"spec": lost},
 			lacks: []string{"regexRewrite"}, in: edge(plainListener) + object("HTTPRouteFilter", "f", "urlRewrite: "+
 				"{path: {type: ReplaceRegexMatch, replaceRegexMatch: {pattern: ^/a, substitution: '/b$c d'}}}") +
-				web("filters: [{type: ExtensionRef, extensionRef: {group: "+group+", kind: HTTPRouteFilter, "+
+				web("filters: [{type: ExtensionRef, extensionRef: {group: "+envoyGatewayGroup+", kind: HTTPRouteFilter, "+
 					"name: f}}]")},
 	})
 }

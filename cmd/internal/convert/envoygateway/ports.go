@@ -9,7 +9,7 @@ import (
 )
 
 // portOf returns a policy target for a Service port. If the port is not in the input, the target is the whole Service.
-func (c *converter) portOf(service ref, number any) (target ref, known bool) {
+func (c *converter) portOf(service objectRef, number any) (target objectRef, known bool) {
 	o, found := c.in.Get("", "Service", service.namespace, service.name)
 	if !found {
 		return service, c.added[service]
@@ -22,10 +22,10 @@ func (c *converter) portOf(service ref, number any) (target ref, known bool) {
 	return service, false
 }
 
-// addPortSettings adds fields to a port's only TrafficPolicy. If the policy already has a different value for any
-// field, it adds nothing and returns false.
-func (c *converter) addPortSettings(n *convert.Notes, port ref, fields Map) bool {
-	spec := c.ports.Of(convert.Port{Namespace: port.namespace, Service: port.name, Name: port.section}, n, c.unusedName)
+// addPortSettings adds fields to the TrafficPolicy of a Service port, which all users of the port share. If the policy
+// already has a different value for any field, it adds nothing and returns false.
+func (c *converter) addPortSettings(n *convert.Notes, port objectRef, fields Map) bool {
+	spec := c.portPolicies.Of(convert.Port{Namespace: port.namespace, Service: port.name, Name: port.section}, n, c.reserveName)
 	for name, value := range fields {
 		if spec[name] != nil && jsonKey(spec[name]) != jsonKey(value) {
 			return false
@@ -35,24 +35,24 @@ func (c *converter) addPortSettings(n *convert.Notes, port ref, fields Map) bool
 	return true
 }
 
-// unverifiedTLS returns the unverifiedTLS field of a TrafficPolicy, if a Backend skips certificate verification and
+// convertUnverifiedTLS returns the convertUnverifiedTLS field of a TrafficPolicy, if a Backend skips certificate verification and
 // becomes a Service. Otherwise it returns nil.
-func unverifiedTLS(tls field, endpoints []field) Map {
+func convertUnverifiedTLS(tls field, endpoints []field) Map {
 	if valueAt(tls.value, "insecureSkipVerify") != true {
 		return nil
 	}
 	for _, e := range endpoints {
-		if valueAt(e.value, "fqdn") != nil && !serviceDNSName.MatchString(hostnameIn(e.at("fqdn.hostname"))) {
+		if valueAt(e.value, "fqdn") != nil && !serviceDNSNamePattern.MatchString(normalizedHostname(e.at("fqdn.hostname"))) {
 			return nil
 		}
 	}
-	tls.at("insecureSkipVerify").take()
-	return mergeMaps(Map{}, compact(Map{"serverName": tls.at("sni").text()}))
+	tls.at("insecureSkipVerify").takeValue()
+	return mergeMaps(Map{}, compact(Map{"serverName": tls.at("sni").takeText()}))
 }
 
-func (c *converter) skipVerification(tls field, b *backend, settings Map) {
-	b.skipsVerify = true
-	port, known := c.portOf(b.ref, b.port)
+func (c *converter) applyUnverifiedTLS(tls field, b *backend, settings Map) {
+	b.skipsTLSVerification = true
+	port, known := c.portOf(b.objectRef, b.port)
 	if !c.addPortSettings(tls.notes, port, Map{"unverifiedTLS": settings}) {
 		tls.markDifferent("it gets the sni of another Backend for the same port")
 	}
@@ -68,21 +68,21 @@ func (c *converter) skipVerification(tls field, b *backend, settings Map) {
 // did.
 func (r *route) allowUnverifiedTLS() {
 	for _, l := range r.listeners() {
-		if g := l.parent.gateway; g != nil && g.class.writtenFleet != nil {
-			g.class.writtenFleet["unverifiedBackendTLS"] = "Allow"
+		if g := l.parent.gateway; g != nil && g.class.writtenFleetSpec != nil {
+			g.class.writtenFleetSpec["unverifiedBackendTLS"] = "Allow"
 		}
 	}
 }
 
-// l4Settings are the TrafficPolicy fields that apply to the connections of an L4 route.
-var l4Settings = []string{"loadBalancing", "proxyProtocol", "healthCheck", "outlierDetection", "connectTimeout",
+// l4TrafficPolicyFields are the TrafficPolicy fields that apply to the connections of an L4 route.
+var l4TrafficPolicyFields = []string{"loadBalancing", "proxyProtocol", "healthCheck", "outlierDetection", "connectTimeout",
 	"tcpKeepalive", "circuitBreaker"}
 
 // convertL4Traffic converts the BackendTrafficPolicy of a TCP, TLS or UDP route. A TrafficPolicy cannot target an L4
 // route, so the settings go into the policies of the rule's backend Service ports.
 func (w ruleWriter) convertL4Traffic(rule, traffic Map) {
 	fields := Map{}
-	for _, name := range l4Settings {
+	for _, name := range l4TrafficPolicyFields {
 		if traffic[name] != nil {
 			fields[name] = traffic[name]
 		}

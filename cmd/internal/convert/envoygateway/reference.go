@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// serverRefs returns the backend references of a setting, from both backendRefs and backendRef.
-func serverRefs(f field) []field {
+// backendRefFields returns the backend references of a setting, from both backendRefs and backendRef.
+func backendRefFields(f field) []field {
 	all := f.at("backendRefs").items()
 	if one := f.at("backendRef"); one.isSet() {
 		all = append(all, one)
@@ -17,8 +17,9 @@ func serverRefs(f field) []field {
 	return all
 }
 
-// isUsableIn reports whether objects in a namespace can refer to the backend. An XBackend can be used only in its own
-// namespace, and a copy in another namespace could not read the CA certificates.
+// isUsableIn reports whether objects in a namespace can refer to the backend. An XBackend must be copied into each
+// namespace that uses it. That fails only if it refers to CA certificates, which a copy in another namespace could not
+// read.
 func (b *backend) isUsableIn(namespace string) bool {
 	return namespace == b.namespace || valueAt(b.xBackendSpec, "tls", "validation", "caCertificateRefs") == nil
 }
@@ -27,14 +28,14 @@ func (b *backend) isUsableIn(namespace string) bool {
 // reference needs.
 func (c *converter) backendRef(n *convert.Notes, fromGroup, fromKind, namespace string, b *backend) Map {
 	if b.xBackendSpec == nil {
-		c.addGrant(n, fromGroup, fromKind, namespace, b.group, b.ref)
+		c.addGrant(n, fromGroup, fromKind, namespace, b.group, b.objectRef)
 		return compact(Map{"group": b.group, "kind": omitDefault(b.kind, "Service"), "name": b.name, "port": b.port,
 			"namespace": omitDefault(b.namespace, namespace)})
 	}
 	k := namespace + jsonKey(b.xBackendSpec) + b.name
 	if c.xBackendNames[k] == "" {
-		c.xBackendNames[k] = c.unusedName("XBackend", namespace, b.name)
-		c.add(b.notes, experimentalAPI, "XBackend", namespace, c.xBackendNames[k], b.xBackendSpec)
+		c.xBackendNames[k] = c.reserveName("XBackend", namespace, b.name)
+		c.addOutputObject(b.notes, experimentalAPI, "XBackend", namespace, c.xBackendNames[k], b.xBackendSpec)
 	}
 	return Map{"group": b.group, "kind": b.kind, "name": c.xBackendNames[k]}
 }
@@ -48,15 +49,15 @@ func omitDefault(value, usual string) string {
 }
 
 // addGrant adds a ReferenceGrant that lets objects of a kind refer to an object in another namespace.
-func (c *converter) addGrant(n *convert.Notes, fromGroup, fromKind, namespace, toGroup string, to ref) {
+func (c *converter) addGrant(n *convert.Notes, fromGroup, fromKind, namespace, toGroup string, to objectRef) {
 	if to.namespace == namespace {
 		return
 	}
 	k := jsonKey([]string{fromKind, namespace, to.String()})
 	if !c.addedGrants[k] {
 		c.addedGrants[k] = true
-		c.add(n, convert.GatewayGroup+"/v1beta1", "ReferenceGrant", to.namespace,
-			c.unusedName("ReferenceGrant", to.namespace, to.name, "from", namespace, fromKind), Map{
+		c.addOutputObject(n, convert.GatewayGroup+"/v1beta1", "ReferenceGrant", to.namespace,
+			c.reserveName("ReferenceGrant", to.namespace, to.name, "from", namespace, fromKind), Map{
 				"from": []Map{{"group": fromGroup, "kind": fromKind, "namespace": namespace}},
 				"to":   []Map{{"group": toGroup, "kind": to.kind, "name": to.name}}})
 	}
@@ -65,7 +66,7 @@ func (c *converter) addGrant(n *convert.Notes, fromGroup, fromKind, namespace, t
 
 // isGranted reports whether objects of a kind in a namespace may refer to the target object, according to the input's
 // ReferenceGrants.
-func (c *converter) isGranted(fromGroup, fromKind, namespace string, to ref) bool {
+func (c *converter) isGranted(fromGroup, fromKind, namespace string, to objectRef) bool {
 	for _, grant := range c.in.All(convert.GatewayGroup, "ReferenceGrant") {
 		if grant.GetNamespace() != to.namespace || grant.Uncertainty != "" {
 			continue

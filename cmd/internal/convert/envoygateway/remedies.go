@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// remedies holds advice for the fields that have no counterpart in Fleetgate, keyed by the last element of their path.
-var remedies = map[string]string{
+// remediesByFieldName holds advice for the fields that have no counterpart in Fleetgate, keyed by the last element of their path.
+var remediesByFieldName = map[string]string{
 	"csrf":                "check the header Origin in the application, or in a server of forward authentication",
 	"faultInjection":      "inject faults in the backend, or with a rule that has a directResponse",
 	"bandwidthLimit":      "only the number of requests can be limited",
@@ -33,14 +33,14 @@ func remedyFor(path string) string {
 	if strings.Contains(path, ".patch.") {
 		return patchRemedy
 	}
-	if remedy, ok := remedies[path[strings.LastIndex(path, ".")+1:]]; ok {
+	if remedy, ok := remediesByFieldName[path[strings.LastIndex(path, ".")+1:]]; ok {
 		return remedy
 	}
 	return "Fleetgate has no such setting. Check whether you can do without it"
 }
 
-// sourcePaths maps fields of a TrafficPolicy, an EnvoyFleet or a rule to the Envoy Gateway fields that they come from.
-var sourcePaths = map[string]string{"connectionLimit": "connection.connectionLimit", "clientTimeouts": "timeout",
+// sourcePathsByOutputField maps fields of a TrafficPolicy, an EnvoyFleet or a rule to the Envoy Gateway fields that they come from.
+var sourcePathsByOutputField = map[string]string{"connectionLimit": "connection.connectionLimit", "clientTimeouts": "timeout",
 	"headers":                  "headers.withUnderscoresAction",
 	"forwardClientCertificate": "headers.xForwardedClientCert", "loadBalancing": "loadBalancer",
 	"healthCheck": "healthCheck.active", "outlierDetection": "healthCheck.passive", "errorPages": "responseOverride",
@@ -53,5 +53,5 @@ func (f field) sourceField(name string) field {
 	if older := f.at("enableProxyProtocol"); name == "proxyProtocol" && older.isSet() && !f.at(name).isSet() {
 		return older
 	}
-	return f.at(cmp.Or(sourcePaths[name], name))
+	return f.at(cmp.Or(sourcePathsByOutputField[name], name))
 }

@@ -23,7 +23,7 @@ type route struct {
 
 // attachment is a listener that a parentRef selects.
 type attachment struct {
-	parentRefIndex int       // index into the route's parentRefs
+	parentRefIndex int       // index into the route's convertParentRefs
 	listener       *listener // nil if the parent is not in the input, or has no such listener
 	parentUnknown  bool      // the parent is not in the input
 }
@@ -46,7 +46,7 @@ func (r *route) ruleNames() (names []string) {
 }
 
 // policyTargets returns all targets through which a policy can apply to the route's rules on a listener.
-func (r *route) policyTargets(l *listener) []ref {
+func (r *route) policyTargets(l *listener) []objectRef {
 	all := append(l.policyTargets(), refTo(r.Object))
 	for _, name := range r.ruleNames() {
 		all = append(all, refTo(r.Object).withSection(name))
@@ -62,7 +62,7 @@ func (c *converter) findRoutes() {
 			r := &route{Object: o}
 			r.spec, _ = o.Object["spec"].(Map)
 			for i, reference := range mapsIn(r.spec["parentRefs"]) {
-				r.attachments = append(r.attachments, c.attachments(r, i, reference)...)
+				r.attachments = append(r.attachments, c.findAttachments(r, i, reference)...)
 			}
 			for _, l := range r.listeners() {
 				l.routes = append(l.routes, r)
@@ -74,7 +74,7 @@ func (c *converter) findRoutes() {
 	}
 }
 
-func (c *converter) attachments(r *route, index int, reference Map) (out []attachment) {
+func (c *converter) findAttachments(r *route, index int, reference Map) (out []attachment) {
 	target := parseRef(reference, "Gateway", r.GetNamespace())
 	p := c.parents[target.withSection("")]
 	if target.kind == "XListenerSet" {
@@ -113,14 +113,15 @@ func (r *route) canAttachTo(l *listener) bool {
 		}))
 }
 
-// writeRoute adds a copy of a route. If the policies of its listeners affect the route differently, it adds one copy
-// for each distinct plan.
+// writeRoute adds the converted route to the output. If the policies of its listeners affect the route differently, it
+// adds one copy of the route for each distinct routePlan.
 func (c *converter) writeRoute(r *route) {
 	var plans []*routePlan
 	byKey := map[string]*routePlan{}
 	for _, a := range r.attachments {
 		p := c.planFor(r, a.listener)
-		// An unknown parent gets a separate copy, so that only that copy denies requests.
+		// A parent that is missing from the input gets its own copy of the route, so that the route denies requests
+		// only on that parent.
 		if k := fmt.Sprint(a.parentUnknown, p.key()); byKey[k] == nil {
 			byKey[k], plans = p, append(plans, p)
 		} else {
@@ -134,19 +135,19 @@ func (c *converter) writeRoute(r *route) {
 			len(plans)))
 	}
 	for _, p := range plans {
-		c.writeCopy(n, r, p)
+		c.writeRouteCopy(n, r, p)
 	}
 }
 
-func (c *converter) writeCopy(n *convert.Notes, r *route, p *routePlan) {
+func (c *converter) writeRouteCopy(n *convert.Notes, r *route, p *routePlan) {
 	copied := convert.Copy(r.Object)
-	name := c.unusedName(r.GetKind(), r.GetNamespace(), r.GetName(), copySuffix)
+	name := c.reserveName(r.GetKind(), r.GetNamespace(), r.GetName(), copyNameSuffix)
 	copied.SetName(name)
 	copied.SetAPIVersion(convert.GatewayAPI)
 	copied.SetLabels(labels.Merge(copied.GetLabels(), labels.Set{copyLabel: "envoy-gateway"}))
-	spec := copied.Object["spec"].(Map) // The spec exists, because the route has parentRefs.
+	spec := copied.Object["spec"].(Map) // The spec exists, because the route has convertParentRefs.
 	var denial string
-	spec["parentRefs"], denial = c.parentRefs(n, r, p.attachments)
+	spec["parentRefs"], denial = c.convertParentRefs(n, r, p.attachments)
 	if r.Uncertainty != "" {
 		n.NotConverted("", r.Uncertainty)
 		denial = r.String() + " may be different in the cluster"
@@ -154,14 +155,14 @@ func (c *converter) writeCopy(n *convert.Notes, r *route, p *routePlan) {
 	if r.GetKind() == "TLSRoute" && spec["hostnames"] == nil {
 		inheritHostnames(n, spec, p.attachments)
 	}
-	w := ruleWriter{converter: c, notes: n, route: r, copyName: name, sharedNames: map[string]string{}}
+	w := ruleWriter{converter: c, notes: n, route: r, outputRouteName: name, sharedNames: map[string]string{}}
 	if spec["rules"] == nil && !r.isL4() {
 		spec["rules"] = []any{Map{}}
 	}
 	parts := w.splitRules(p)
 	var rules [][]Map // the output rules for each input rule
 	for i, rule := range mapsIn(spec["rules"]) {
-		rules = append(rules, w.write(i, rule, p.rules[i], parts[i], denial))
+		rules = append(rules, w.convertRule(i, rule, p.rules[i], parts[i], denial))
 	}
 	if rules != nil {
 		spec["rules"] = slices.Concat(rules...)
@@ -172,16 +173,16 @@ func (c *converter) writeCopy(n *convert.Notes, r *route, p *routePlan) {
 	}
 }
 
-// writeTrafficPolicies adds the TrafficPolicies for a route's copy and for its rules.
+// writeTrafficPolicies adds the TrafficPolicies for a converted route and for its rules.
 func (w ruleWriter) writeTrafficPolicies(p *routePlan, rules [][]Map) {
 	kind, namespace := w.route.GetKind(), w.route.GetNamespace()
 	if own := trafficOverrides(p.gatewayTraffic, p.routeTraffic); len(own) > 0 {
-		w.writeTraffic(w.notes, namespace, w.copyName, own, convert.Target(kind, w.copyName, ""))
+		w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName, own, convert.Target(kind, w.outputRouteName, ""))
 	}
 	for i, parts := range rules {
 		for _, rule := range parts {
-			if own, name := trafficOverrides(p.routeTraffic, p.rules[i].traffic), text(rule["name"]); len(own) > 0 {
-				w.writeTraffic(w.notes, namespace, w.copyName+"-"+name, own, convert.Target(kind, w.copyName, name))
+			if own, name := trafficOverrides(p.routeTraffic, p.rules[i].trafficSpec), text(rule["name"]); len(own) > 0 {
+				w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName+"-"+name, own, convert.Target(kind, w.outputRouteName, name))
 			}
 		}
 	}
@@ -200,9 +201,9 @@ func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	spec["hostnames"] = sortedSet(hostnames)
 }
 
-// parentRefs returns the parentRefs for the given attachments of a route. If requests must be denied, it also returns
+// convertParentRefs returns the convertParentRefs for the given attachments of a route. If requests must be denied, it also returns
 // the reason.
-func (c *converter) parentRefs(n *convert.Notes, r *route, attachments []attachment) (out []Map, denial string) {
+func (c *converter) convertParentRefs(n *convert.Notes, r *route, attachments []attachment) (out []Map, denial string) {
 	count := func(all []attachment, index int) int {
 		return len(slices.DeleteFunc(slices.Clone(all), func(a attachment) bool { return a.parentRefIndex != index }))
 	}

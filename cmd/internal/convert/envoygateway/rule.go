@@ -12,31 +12,31 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// ruleWriter changes the rules of a route's copy.
+// ruleWriter converts the rules of one output route, which starts as a copy of the input route.
 type ruleWriter struct {
 	*converter
-	notes       *convert.Notes
-	route       *route
-	copyName    string            // name of the route's copy
-	sharedNames map[string]string // names of the objects that the rules share, keyed by content
+	notes           *convert.Notes
+	route           *route
+	outputRouteName string            // name of the output route
+	sharedNames     map[string]string // names of the objects that the rules share, keyed by content
 }
 
-// write applies a plan to a rule, and returns the resulting rules. If denial is not empty, it is the reason why all
+// convertRule applies a plan to a rule, and returns the resulting rules. If denial is not empty, it is the reason why all
 // rules must deny requests.
-func (w ruleWriter) write(index int, rule Map, p rulePlan, parts []rulePart, denial string) []Map {
+func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rulePart, denial string) []Map {
 	w.convertFilters(rule, rule)
 	for _, backend := range mapsIn(rule["backendRefs"]) {
 		w.convertFilters(backend, rule)
 	}
 	for _, backend := range mapsIn(rule["backendRefs"]) {
-		w.convertBackend(backend)
+		w.retargetBackendRef(backend)
 	}
 	denial = cmp.Or(denial, p.denyReason, w.protectionProblem(p))
 	if w.route.isL4() {
 		w.writeL4Access(rule, p, denial)
 		return []Map{rule}
 	}
-	w.convertSession(rule, index)
+	w.convertSessionPersistence(rule, index)
 	w.applyRuleSettings(rule, p)
 	namespace := w.route.GetNamespace()
 	if denial != "" {
@@ -48,16 +48,16 @@ func (w ruleWriter) write(index int, rule Map, p rulePlan, parts []rulePart, den
 		addFilter(rule,
 			s.externalAuthFilter(w.backendRef(s.notes, convert.GatewayGroup, "HTTPRoute", namespace, s.authServer)))
 	}
-	for _, s := range p.access {
-		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.writeAccess(s, namespace, nil)))
+	for _, s := range p.accessPolicies {
+		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.writeAccessPolicy(s, namespace, nil)))
 	}
 	return w.rateLimitedRules(rule, parts, p.limits)
 }
 
 // protectionProblem returns why the plan's policies cannot protect this route, or "" if they can.
 func (w ruleWriter) protectionProblem(p rulePlan) string {
-	for _, s := range p.access {
-		if s.namespaceBound && s.object.GetNamespace() != w.route.GetNamespace() {
+	for _, s := range p.accessPolicies {
+		if s.worksOnlyInOwnNamespace && s.object.GetNamespace() != w.route.GetNamespace() {
 			return s.String() + " needs its Secret or ConfigMap in the namespace of the route"
 		}
 	}
@@ -75,23 +75,23 @@ func (w ruleWriter) protectionProblem(p rulePlan) string {
 // writeL4Access adds the AccessPolicy for a TCP, TLS or UDP rule, which cannot have filters. Envoy Gateway checks only
 // client addresses for TCP and TLS, and nothing for UDP.
 func (w ruleWriter) writeL4Access(rule Map, p rulePlan, denial string) {
-	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.copyName, text(rule["name"]))
-	checks := slices.DeleteFunc(slices.Clone(p.access), func(s *securityPolicy) bool {
+	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.outputRouteName, text(rule["name"]))
+	checks := slices.DeleteFunc(slices.Clone(p.accessPolicies), func(s *securityPolicy) bool {
 		return s.access["addresses"] == nil || w.route.GetKind() == "UDPRoute"
 	})
 	if len(checks) > 1 {
 		denial = cmp.Or(denial, "a stream has one AccessPolicy, and two SecurityPolicies apply")
 	}
-	if slices.ContainsFunc(p.access, func(s *securityPolicy) bool { return s.access["rules"] != nil }) &&
+	if slices.ContainsFunc(p.accessPolicies, func(s *securityPolicy) bool { return s.access["rules"] != nil }) &&
 		w.route.GetKind() != "UDPRoute" {
 		denial = cmp.Or(denial, "a stream has only addresses, and a SecurityPolicy has rules about requests")
 	}
-	w.convertL4Traffic(rule, p.traffic)
+	w.convertL4Traffic(rule, p.trafficSpec)
 	if denial != "" {
-		w.notes.Deny(namespace, w.unusedName("AccessPolicy", namespace, w.copyName, "review"), denial, target)
+		w.notes.Deny(namespace, w.reserveName("AccessPolicy", namespace, w.outputRouteName, "review"), denial, target)
 	} else if len(checks) > 0 {
-		w.add(checks[0].notes, convert.FleetgateAPI, "AccessPolicy", namespace,
-			w.unusedName("AccessPolicy", namespace, w.copyName),
+		w.addOutputObject(checks[0].notes, convert.FleetgateAPI, "AccessPolicy", namespace,
+			w.reserveName("AccessPolicy", namespace, w.outputRouteName),
 			Map{"targetRefs": []Map{target}, "addresses": checks[0].access["addresses"]})
 	}
 }
@@ -109,10 +109,10 @@ func (w ruleWriter) applyRuleSettings(rule Map, p rulePlan) {
 	}
 	addRequestHeaders(rule, p.requestHeaders)
 	addResponseHeaders(rule, p.responseHeaders)
-	if len(p.ruleFields) > 0 && !isHTTP {
+	if len(p.retryAndTimeouts) > 0 && !isHTTP {
 		w.notes.NotConverted("", "a GRPCRoute has neither retries nor timeouts. Set them in the clients")
 	} else if rule["backendRefs"] != nil {
-		for name, value := range p.ruleFields {
+		for name, value := range p.retryAndTimeouts {
 			own, _ := rule[name].(Map)
 			rule[name] = mergeMaps(value.(Map), own)
 		}
@@ -130,12 +130,12 @@ func capAttemptTimeout(rule Map) {
 	}
 }
 
-// sharedObjectName returns the name of an object that the rules of the copy share. It calls create if the object is
-// new.
+// sharedObjectName returns the name of an object, such as an AccessPolicy, that all rules of the output route share if
+// they need the same content. It calls create if the object is new.
 func (w ruleWriter) sharedObjectName(kind, purpose string, content any, create func(name string)) string {
 	k := kind + jsonKey(content)
 	if w.sharedNames[k] == "" {
-		w.sharedNames[k] = w.unusedName(kind, w.route.GetNamespace(), w.copyName, purpose)
+		w.sharedNames[k] = w.reserveName(kind, w.route.GetNamespace(), w.outputRouteName, purpose)
 		create(w.sharedNames[k])
 	}
 	return w.sharedNames[k]
@@ -144,18 +144,18 @@ func (w ruleWriter) sharedObjectName(kind, purpose string, content any, create f
 // extensionFilter returns an ExtensionRef filter that refers to a shared object with the given spec.
 func (w ruleWriter) extensionFilter(kind, purpose string, spec Map) Map {
 	return convert.ExtensionRef(kind, w.sharedObjectName(kind, purpose, spec, func(name string) {
-		w.add(w.notes, convert.FleetgateAPI, kind, w.route.GetNamespace(), name, spec)
+		w.addOutputObject(w.notes, convert.FleetgateAPI, kind, w.route.GetNamespace(), name, spec)
 	}))
 }
 
-// convertBackend rewrites a reference to a Backend so that it points to the converted Service or XBackend.
-func (w ruleWriter) convertBackend(reference Map) {
-	if reference["group"] != group {
+// retargetBackendRef rewrites a reference to a Backend so that it points to the converted Service or XBackend.
+func (w ruleWriter) retargetBackendRef(reference Map) {
+	if reference["group"] != envoyGatewayGroup {
 		return
 	}
 	kind, namespace := w.route.GetKind(), w.route.GetNamespace()
 	target := parseRef(reference, "", namespace)
-	b, problem := w.backend(target), ""
+	b, problem := w.convertBackendObject(target), ""
 	switch {
 	case b == nil || !w.isGranted(convert.GatewayGroup, kind, namespace, target):
 		problem = " is not in the input, not converted, or lacks a ReferenceGrant. Its requests get 500"
@@ -168,7 +168,7 @@ func (w ruleWriter) convertBackend(reference Map) {
 		w.notes.NotConverted("spec.rules", target.String()+problem)
 		return
 	}
-	if b.skipsVerify {
+	if b.skipsTLSVerification {
 		w.route.allowUnverifiedTLS()
 	}
 	if b.needsH2C && kind == "HTTPRoute" {

@@ -14,61 +14,62 @@ type securityPolicy struct {
 	*fieldTracker
 	mergesWithParent bool // the policy merges with the Gateway's policy instead of replacing it
 	access           Map  // spec of an AccessPolicy without targets, or nil if none is needed
-	// namespaceBound is set if access refers to a Secret or a ConfigMap, and so works only in the policy's namespace.
-	namespaceBound    bool
-	inlineJWKS        string // a JSON Web Key Set to store in a ConfigMap, or ""
-	cors              Map
-	externalAuth      Map               // the ExternalAuth filter for the rules, without its backendRef
-	authServer        *backend          // the authorization server of externalAuth or access, or nil
-	accessPolicyNames map[string]string // names of the AccessPolicies that rules refer to, by namespace
+	// worksOnlyInOwnNamespace is set if the AccessPolicy refers to a Secret or a ConfigMap, and so works only in the
+	// SecurityPolicy's namespace.
+	worksOnlyInOwnNamespace bool
+	inlineJWKS              string // a JSON Web Key Set to store in a ConfigMap, or ""
+	cors                    Map
+	externalAuth            Map               // the ExternalAuth filter for the rules, without its backendRef
+	authServer              *backend          // the server for ExternalAuth or forward authentication, or nil
+	accessPolicyNames       map[string]string // names of the AccessPolicies that rules refer to, by namespace
 }
 
-func (c *converter) convertSecurity(o convert.Object) (*securityPolicy, field) {
+func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, field) {
 	spec := c.readSpec(o, "spec")
 	restricts := spec.restrictsAccess
-	spec.restrictsAccess = func(path string) bool { return restricts(path) && !isWithin(path, "spec.cors") }
+	spec.restrictsAccess = func(path string) bool { return restricts(path) && !isPathWithin(path, "spec.cors") }
 	s := &securityPolicy{fieldTracker: spec.fieldTracker, mergesWithParent: spec.at("mergeType").isSet(),
-		cors: cors(spec.at("cors")), accessPolicyNames: map[string]string{}}
+		cors: convertCORS(spec.at("cors")), accessPolicyNames: map[string]string{}}
 	spec.at("mergeType").markDifferent("requests pass the checks of both policies, also where they set the same field")
-	methods := compact(Map{"basic": s.basicAuth(spec.at("basicAuth")), "apiKey": s.apiKey(spec.at("apiKeyAuth")),
-		"forward": c.extAuth(s, spec.at("extAuth"))})
+	methods := compact(Map{"basic": s.convertBasicAuth(spec.at("basicAuth")), "apiKey": s.convertAPIKeyAuth(spec.at("apiKeyAuth")),
+		"forward": c.convertExtAuth(s, spec.at("extAuth"))})
 	if oidc := spec.at("oidc"); oidc.isSet() {
-		methods["oidc"] = s.oidc(oidc, spec.at("jwt"))
+		methods["oidc"] = s.convertOIDC(oidc, spec.at("jwt"))
 	} else if jwt := spec.at("jwt"); jwt.isSet() {
-		methods["jwt"] = c.jwt(s, jwt, spec.at("authorization"))
+		methods["jwt"] = c.convertJWT(s, jwt, spec.at("authorization"))
 	}
 	tokens, _ := methods["jwt"].(Map)
 	s.access = compactOrNil(mergeMaps(Map{"authentication": compactOrNil(methods)},
-		authorization(spec.at("authorization"), tokens)))
+		convertAuthorization(spec.at("authorization"), tokens)))
 	if len(methods) > 1 {
 		spec.markLost("an AccessPolicy requires one authentication method. Write a policy for each method, and name " +
 			"them in the rules")
 	} else if s.access != nil && s.denyReason == "" {
-		spec.validate("AccessPolicy", s.accessSpec(placeholderServer()))
+		spec.validate("AccessPolicy", s.accessSpec(placeholderBackendRef()))
 	}
 	if s.externalAuth != nil && s.denyReason == "" {
-		spec.at("extAuth").validate("HTTPRoute", Map{"filters": []Map{s.externalAuthFilter(placeholderServer())}})
+		spec.at("extAuth").validate("HTTPRoute", Map{"filters": []Map{s.externalAuthFilter(placeholderBackendRef())}})
 	}
 	return s, spec
 }
 
-func cors(f field) Map {
+func convertCORS(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	var origins []string
 	for _, origin := range f.at("allowOrigins").items() {
-		if value := origin.text(); value == "*" || strings.HasPrefix(value, "http://") ||
+		if value := origin.takeText(); value == "*" || strings.HasPrefix(value, "http://") ||
 			strings.HasPrefix(value, "https://") {
 			origins = append(origins, value)
 		} else {
 			origin.markLost("an origin has the scheme http or https. Let the backend answer the preflights of this one")
 		}
 	}
-	out := compact(Map{"allowOrigins": corsList(origins), "allowMethods": corsList(f.at("allowMethods").texts()),
-		"allowHeaders":     corsList(f.at("allowHeaders").texts()),
-		"exposeHeaders":    distinct(f.at("exposeHeaders").texts()),
-		"allowCredentials": f.at("allowCredentials").take(), "maxAge": f.at("maxAge").seconds()})
+	out := compact(Map{"allowOrigins": normalizeCORSList(origins), "allowMethods": normalizeCORSList(f.at("allowMethods").takeTexts()),
+		"allowHeaders":     normalizeCORSList(f.at("allowHeaders").takeTexts()),
+		"exposeHeaders":    distinct(f.at("exposeHeaders").takeTexts()),
+		"allowCredentials": f.at("allowCredentials").takeValue(), "maxAge": f.at("maxAge").takeSeconds()})
 	if out["maxAge"] == int64(0) {
 		out["maxAge"] = 1
 		f.at("maxAge").markDifferent("it becomes 1s, the shortest that Fleetgate allows")
@@ -81,8 +82,8 @@ func cors(f field) Map {
 	return out
 }
 
-// corsList normalizes a list as the schema requires: without duplicates, and with "*" only as the sole element.
-func corsList(values []string) []string {
+// normalizeCORSList normalizes a list as the schema requires: without duplicates, and with "*" only as the sole element.
+func normalizeCORSList(values []string) []string {
 	if slices.Contains(values, "*") {
 		return []string{"*"}
 	}
@@ -91,26 +92,26 @@ func corsList(values []string) []string {
 
 // secretRef returns a reference to a Secret, which must be in the policy's namespace.
 func (s *securityPolicy) secretRef(f field) Map {
-	s.namespaceBound = true
-	f.at("group").ignore("")
-	f.at("kind").ignore("Secret")
-	if namespace := f.at("namespace").text(); namespace != "" && namespace != s.object.GetNamespace() {
+	s.worksOnlyInOwnNamespace = true
+	f.at("group").ignoreIfOneOf("")
+	f.at("kind").ignoreIfOneOf("Secret")
+	if namespace := f.at("namespace").takeText(); namespace != "" && namespace != s.object.GetNamespace() {
 		f.markLost("a policy reads Secrets of its own namespace. Copy the Secret, and convert again")
 	}
-	return Map{"name": f.at("name").text()}
+	return Map{"name": f.at("name").takeText()}
 }
 
-func (s *securityPolicy) basicAuth(f field) Map {
+func (s *securityPolicy) convertBasicAuth(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	out := compact(Map{"secretRef": mergeMaps(s.secretRef(f.at("users")), Map{"key": ".htpasswd"}),
-		"userHeader": f.at("forwardUsernameHeader").text(), "forwardCredentials": true})
+		"userHeader": f.at("forwardUsernameHeader").takeText(), "forwardCredentials": true})
 	f.markDifferent("the realm is Restricted instead of the URL, and a 401 has another body")
 	return out
 }
 
-func (s *securityPolicy) apiKey(f field) Map {
+func (s *securityPolicy) convertAPIKeyAuth(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
@@ -127,8 +128,8 @@ func (s *securityPolicy) apiKey(f field) Map {
 		from = append(from, credentialSources(place, "headers", "params", "cookies")...)
 	}
 	out := compact(Map{"secretRef": s.secretRef(secrets[0]), "from": from,
-		"clientHeader": f.at("forwardClientIDHeader").text()})
-	if f.at("sanitize").take() != true {
+		"clientHeader": f.at("forwardClientIDHeader").takeText()})
+	if f.at("sanitize").takeValue() != true {
 		out["forwardCredentials"] = true
 	}
 	f.markDifferent("Bearer may precede the key only in Authorization, where it must. A 401 has another body, and " +
@@ -136,21 +137,22 @@ func (s *securityPolicy) apiKey(f field) Map {
 	return out
 }
 
-// credentialSources converts the named lists of headers, query parameters and cookies into the places from which a
-// credential is read.
+// credentialSources converts the named lists of headers, query parameters and cookies into the entries of an
+// AccessPolicy's "from" field, which says where a request carries its credential.
 func credentialSources(f field, lists ...string) (from []Map) {
 	for _, list := range lists {
 		kind := map[string]string{"headers": "header", "params": "query", "cookies": "cookie"}[list]
-		for _, name := range f.at(list).texts() {
+		for _, name := range f.at(list).takeTexts() {
 			from = append(from, Map{kind: name})
 		}
 	}
 	return from
 }
 
-// extAuth converts external authorization. For a server with a fixed path, it returns the forward authentication of an
-// AccessPolicy. For any other server, it sets s.externalAuth and returns nil.
-func (c *converter) extAuth(s *securityPolicy, f field) Map {
+// convertExtAuth converts a SecurityPolicy's external authorization. If pathOverride is set, it returns the forward
+// authentication field of an AccessPolicy. Otherwise, it stores an ExternalAuth filter in s.externalAuth and returns
+// nil.
+func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	if !f.isSet() {
 		return nil
 	}
@@ -158,44 +160,44 @@ func (c *converter) extAuth(s *securityPolicy, f field) Map {
 	if !service.isSet() {
 		service = f.at("grpc")
 	}
-	s.authServer = c.authServer(service)
-	headers := f.at("headersToExtAuth").texts()
+	s.authServer = c.resolveAuthServer(service)
+	headers := f.at("headersToExtAuth").takeTexts()
 	service.at("backendSettings").markLostNoDeny(serverSettingsRemedy)
 	f.at("timeout").markDifferent("the server has 10 s")
 	f.at("statusOnError").markDifferent("requests are refused with Fleetgate's status while the server fails")
 	f.at("failOpen").markDifferent("requests are refused while the server fails")
 	if path := service.at("pathOverride"); path.isSet() {
 		path.markDifferent("the server is asked with GET, gets more headers, and may answer with any 2xx")
-		s.namespaceBound = s.namespaceBound || s.authServer != nil && !s.authServer.isUsableIn("")
-		return compact(Map{"path": path.text(), "requestHeaders": headers,
-			"responseHeaders": service.at("headersToBackend").texts()})
+		s.worksOnlyInOwnNamespace = s.worksOnlyInOwnNamespace || s.authServer != nil && !s.authServer.isUsableIn("")
+		return compact(Map{"path": path.takeText(), "requestHeaders": headers,
+			"responseHeaders": service.at("headersToBackend").takeTexts()})
 	}
 	s.externalAuth = compact(Map{"protocol": "GRPC",
 		"grpc":        compact(Map{"allowedHeaders": headers}),
-		"forwardBody": compactOrNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").take()})})
+		"forwardBody": compactOrNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").takeValue()})})
 	if f.at("http").isSet() {
 		delete(s.externalAuth, "grpc")
-		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").text(),
-			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").texts()})
+		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").takeText(),
+			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").takeTexts()})
 	}
 	f.markDifferent("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil
 }
 
-// authServer returns the external authorization server. If the server cannot be used, it marks the field as lost.
-func (c *converter) authServer(service field) *backend {
-	all := serverRefs(service)
+// resolveAuthServer returns the external authorization server. If the server cannot be used, it marks the field as lost.
+func (c *converter) resolveAuthServer(service field) *backend {
+	all := backendRefFields(service)
 	if len(all) != 1 {
 		service.forceMarkLost("there must be one server. Put one Service in front of them")
 		return nil
 	}
 	f, namespace := all[0], service.object.GetNamespace()
-	original, _ := f.take().(Map)
-	if !c.isGranted(group, "SecurityPolicy", namespace, parseRef(original, "Service", namespace)) {
+	original, _ := f.takeValue().(Map)
+	if !c.isGranted(envoyGatewayGroup, "SecurityPolicy", namespace, parseRef(original, "Service", namespace)) {
 		f.markLost("no ReferenceGrant in the input allows it. Add the grant to the input")
 	}
 	b := c.backendOf(original, namespace)
-	if b == nil || !b.isUsableIn(namespace) || b.skipsVerify {
+	if b == nil || !b.isUsableIn(namespace) || b.skipsTLSVerification {
 		f.markLost("its Backend is not converted, is not verified, or has its authorities in another namespace")
 	}
 	return b
@@ -218,17 +220,17 @@ func (s *securityPolicy) accessSpec(server Map) Map {
 	return mergeMaps(s.access, Map{"authentication": Map{"forward": Map{"backendRef": server}}})
 }
 
-// writeAccess adds the AccessPolicy converted from s to a namespace, and returns its name.
-func (c *converter) writeAccess(s *securityPolicy, namespace string, targets []Map) string {
+// writeAccessPolicy adds the AccessPolicy converted from s to a namespace, and returns its name.
+func (c *converter) writeAccessPolicy(s *securityPolicy, namespace string, targets []Map) string {
 	if name := s.accessPolicyNames[namespace]; name != "" && targets == nil {
 		return name
 	}
-	name := c.unusedName("AccessPolicy", namespace, s.object.GetName())
+	name := c.reserveName("AccessPolicy", namespace, s.object.GetName())
 	if targets == nil {
 		s.accessPolicyNames[namespace] = name
 	}
-	if s.inlineJWKS != "" && !c.added[ref{"ConfigMap", namespace, s.jwksConfigMapName(), ""}] {
-		c.added[ref{"ConfigMap", namespace, s.jwksConfigMapName(), ""}] = true
+	if s.inlineJWKS != "" && !c.added[objectRef{"ConfigMap", namespace, s.jwksConfigMapName(), ""}] {
+		c.added[objectRef{"ConfigMap", namespace, s.jwksConfigMapName(), ""}] = true
 		keys := convert.New("v1", "ConfigMap", namespace, s.jwksConfigMapName(), nil)
 		keys.Object["data"] = Map{"jwks": s.inlineJWKS}
 		s.notes.Add(keys)
@@ -241,7 +243,7 @@ func (c *converter) writeAccess(s *securityPolicy, namespace string, targets []M
 	if s.access == nil {
 		spec["public"] = true
 	}
-	c.add(s.notes, convert.FleetgateAPI, "AccessPolicy", namespace, name, spec)
+	c.addOutputObject(s.notes, convert.FleetgateAPI, "AccessPolicy", namespace, name, spec)
 	return name
 }
 

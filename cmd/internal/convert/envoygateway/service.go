@@ -13,7 +13,7 @@ import (
 // Gateways must request.
 func (k *gatewayClass) convertService(f, family field) Map {
 	patch := f.at("patch.value")
-	f.at("patch.type").take()
+	f.at("patch.type").takeValue()
 	setting := func(name string) field {
 		if patched := patch.at("spec." + name); patched.value != nil {
 			f.at(name).markNoEffect("the patch replaces it")
@@ -21,35 +21,35 @@ func (k *gatewayClass) convertService(f, family field) Map {
 		}
 		return f.at(name)
 	}
-	annotations := metadataOf(f, "annotations",
+	annotations := patchedServiceMetadata(f, "annotations",
 		"an address or a DNS name that they claim is taken while the old Service exists")
-	k.serviceLabels = mergeMaps(k.serviceLabels, metadataOf(f, "labels",
+	k.serviceLabels = mergeMaps(k.serviceLabels, patchedServiceMetadata(f, "labels",
 		"they move to spec.infrastructure of the Gateways, so the pods get them too"))
 	ranges := setting("loadBalancerSourceRanges")
-	if ranges.texts() != nil {
+	if ranges.takeTexts() != nil {
 		annotations = mergeMaps(annotations,
-			Map{"service.beta.kubernetes.io/load-balancer-source-ranges": strings.Join(ranges.texts(), ",")})
+			Map{"service.beta.kubernetes.io/load-balancer-source-ranges": strings.Join(ranges.takeTexts(), ",")})
 		ranges.markDifferent("it becomes an annotation, which not every load balancer reads. Check yours, or add an " +
 			"AccessPolicy with these addresses")
 	}
 	reportNodePorts(setting("allocateLoadBalancerNodePorts"), ranges.isSet())
 	f.at("name").markNoEffect("Fleetgate names the Service")
 	patch.at("metadata.name").markNoEffect("Fleetgate names the Service")
-	out := compact(Map{"annotations": annotations, "type": setting("type").text(),
-		"loadBalancerClass":     setting("loadBalancerClass").text(),
-		"externalTrafficPolicy": setting("externalTrafficPolicy").text()})
+	out := compact(Map{"annotations": annotations, "type": setting("type").takeText(),
+		"loadBalancerClass":     setting("loadBalancerClass").takeText(),
+		"externalTrafficPolicy": setting("externalTrafficPolicy").takeText()})
 	if address := setting("loadBalancerIP"); cmp.Or(text(out["type"]), "LoadBalancer") != "LoadBalancer" {
 		address.markNoEffect("the Service has no load balancer")
-	} else if address.text() != "" {
-		k.address = address.peek()
+	} else if address.takeText() != "" {
+		k.loadBalancerIP = address.peekText()
 		address.markDifferent("it moves to spec.addresses of the Gateways, and is taken while the old Service exists")
 	}
-	reportPatchedFields(patch.at("spec"), f.at("patch.type").peek() == "JSONMerge")
-	return compactOrNil(mergeMaps(out, ipFamilies(family, patch.at("spec"))))
+	reportPatchedFields(patch.at("spec"), f.at("patch.type").peekText() == "JSONMerge")
+	return compactOrNil(mergeMaps(out, convertIPFamilies(family, patch.at("spec"))))
 }
 
-// metadataOf returns the labels or the annotations of a Service with its patch applied, or nil if there are none.
-func metadataOf(service field, name, difference string) Map {
+// patchedServiceMetadata returns the labels or the annotations of a Service with its patch applied, or nil if there are none.
+func patchedServiceMetadata(service field, name, difference string) Map {
 	var out Map
 	for _, f := range []field{service.at(name), service.at("patch.value.metadata." + name)} {
 		if values, ok := f.value.(Map); ok {
@@ -61,13 +61,14 @@ func metadataOf(service field, name, difference string) Map {
 	return out
 }
 
-// reportNodePorts marks allocateLoadBalancerNodePorts: false as lost. If the load balancer is guarded by source ranges,
-// the loss denies requests, because the ranges do not protect node ports.
+// reportNodePorts marks allocateLoadBalancerNodePorts: false as lost, because Fleetgate's Service gets node ports
+// anyway. guarded means that the Service has loadBalancerSourceRanges. The output then denies requests, because clients
+// could bypass those ranges through the node ports.
 func reportNodePorts(allocate field, guarded bool) {
 	const remedy = "the Service also has ports on the nodes. Remove them with a mutating policy"
 	switch {
 	case allocate.value != false:
-		allocate.take()
+		allocate.takeValue()
 	case guarded:
 		allocate.forceMarkLost(remedy)
 	default:
@@ -75,10 +76,10 @@ func reportNodePorts(allocate field, guarded bool) {
 	}
 }
 
-// ipFamilies returns the ipFamilyPolicy and ipFamilies fields of a Service.
-func ipFamilies(family, patched field) Map {
-	policy, names := patched.at("ipFamilyPolicy").text(), patched.at("ipFamilies").texts()
-	switch own := family.text(); {
+// convertIPFamilies returns the ipFamilyPolicy and convertIPFamilies fields of a Service.
+func convertIPFamilies(family, patched field) Map {
+	policy, names := patched.at("ipFamilyPolicy").takeText(), patched.at("ipFamilies").takeTexts()
+	switch own := family.takeText(); {
 	case own == "DualStack" && policy == "" && names == nil, policy == "" && len(names) > 1:
 		policy = "RequireDualStack"
 	case names == nil && own != "" && own != "DualStack":
@@ -90,8 +91,9 @@ func ipFamilies(family, patched field) Map {
 	return compact(Map{"ipFamilyPolicy": policy, "ipFamilies": names})
 }
 
-// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as lost. Only a ports patch that
-// may block clients denies requests. replacesLists means that the patch's ports replace all other ports.
+// reportPatchedFields marks the unsupported fields in the patch of a Service's spec as lost. The output denies requests
+// only if a lost patch of spec.ports may have kept clients away from a listener. replacesLists means that the patch's
+// ports replace all other ports.
 func reportPatchedFields(spec field, replacesLists bool) {
 	spec.at("externalIPs").markLostNoDeny("list them in spec.addresses of the Gateway, " +
 		"and in allowed of the EnvoyFleet")
@@ -101,16 +103,16 @@ func reportPatchedFields(spec field, replacesLists bool) {
 	}
 	const remedy = "the Service has the ports of the listeners, and Kubernetes chooses their node ports. Change them " +
 		"with a mutating policy"
-	if ports := spec.at("ports"); replacesLists || slices.ContainsFunc(mapsIn(ports.value), hidesListener) {
+	if ports := spec.at("ports"); replacesLists || slices.ContainsFunc(mapsIn(ports.value), patchHidesListener) {
 		ports.markLost(remedy)
 	} else {
 		ports.markLostNoDeny(remedy)
 	}
 }
 
-// hidesListener reports whether a port patch may keep clients from reaching the port's listener. Envoy Gateway's pods
+// patchHidesListener reports whether a port patch may keep clients from reaching the port's listener. Envoy Gateway's pods
 // listen on the Service port, or on the Service port plus 10,000.
-func hidesListener(port Map) bool {
+func patchHidesListener(port Map) bool {
 	own := atoi(text(port["port"]))
 	return port["$patch"] != nil ||
 		port["targetPort"] != nil && !slices.Contains([]int{own, own + 10000}, atoi(text(port["targetPort"])))

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// convertSession converts sessionPersistence from the Gateway API v1.6 format, which Envoy Gateway reads. It omits the
-// fields that Envoy Gateway ignores, because Fleetgate rejects them.
-func (w ruleWriter) convertSession(rule Map, index int) {
+// convertSessionPersistence converts sessionPersistence from the Gateway API v1.6 format, which Envoy Gateway reads.
+// Fields that Envoy Gateway ignores are omitted, since Fleetgate would reject them.
+func (w ruleWriter) convertSessionPersistence(rule Map, index int) {
 	old, _ := rule["sessionPersistence"].(Map)
 	if old == nil || old["cookie"] != nil || old["header"] != nil {
 		return

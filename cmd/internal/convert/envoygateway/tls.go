@@ -9,18 +9,18 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// tlsSettings returns the tls field of an EnvoyFleet. It omits settings that have no effect, since Fleetgate rejects
+// convertTLSSettings returns the tls field of an EnvoyFleet. It omits settings that have no effect, since Fleetgate rejects
 // them.
-func tlsSettings(f field) Map {
-	if alpn := f.at("alpnProtocols"); !slices.Equal(alpn.texts(), []string{"h2", "http/1.1"}) {
+func convertTLSSettings(f field) Map {
+	if alpn := f.at("alpnProtocols"); !slices.Equal(alpn.takeTexts(), []string{"h2", "http/1.1"}) {
 		alpn.markDifferent("listeners always offer h2 and http/1.1")
 	}
-	oldest, newest := omitDefault(f.at("minVersion").text(), "Auto"), omitDefault(f.at("maxVersion").text(), "Auto")
+	oldest, newest := omitDefault(f.at("minVersion").takeText(), "Auto"), omitDefault(f.at("maxVersion").takeText(), "Auto")
 	var ciphers []string
 	if oldest == "1.3" {
 		f.at("ciphers").markNoEffect("the suites of TLS 1.3 cannot be chosen")
 	} else {
-		ciphers = supportedNames(f.at("ciphers"), v1alpha1.CipherSuites)
+		ciphers = supportedTLSAlgorithms(f.at("ciphers"), v1alpha1.CipherSuites)
 	}
 	if (oldest == "1.0" || oldest == "1.1") &&
 		!slices.ContainsFunc(ciphers, func(name string) bool { return strings.HasSuffix(name, "-SHA") }) {
@@ -28,15 +28,15 @@ func tlsSettings(f field) Map {
 		f.at("minVersion").markDifferent("it becomes 1.2, since no cipher suite works with an older version")
 	}
 	return compactOrNil(Map{"minVersion": oldest, "maxVersion": newest, "cipherSuites": ciphers,
-		"ecdhCurves": supportedNames(f.at("ecdhCurves"), v1alpha1.Curves)})
+		"ecdhCurves": supportedTLSAlgorithms(f.at("ecdhCurves"), v1alpha1.Curves)})
 }
 
-// supportedNames returns the cipher suite or curve names in f that Fleetgate supports. A shorter list allows no
-// additional clients, but an empty list would mean the defaults, so losing all names denies requests. Envoy's syntax
-// [A|B] lists names of equal preference.
-func supportedNames(f field, known []string) (out []string) {
+// supportedTLSAlgorithms returns the cipher suite or curve names in f that Fleetgate supports. Dropping some names
+// allows no additional clients. If none is left, Fleetgate's defaults would apply and might allow more, so the output
+// denies requests. Envoy's syntax [A|B] lists names of equal preference.
+func supportedTLSAlgorithms(f field, known []string) (out []string) {
 	var unknown []string
-	for _, name := range strings.FieldsFunc(strings.Join(f.texts(), "|"), func(r rune) bool {
+	for _, name := range strings.FieldsFunc(strings.Join(f.takeTexts(), "|"), func(r rune) bool {
 		return strings.ContainsRune("[|]", r)
 	}) {
 		if !slices.Contains(known, name) {
@@ -54,16 +54,17 @@ func supportedNames(f field, known []string) (out []string) {
 	return distinct(out)
 }
 
-// clientValidation returns the client certificate validation for a Gateway's tls.frontend, or nil if there is none.
-func clientValidation(f field) Map {
+// convertClientValidation returns the client certificate validation for a Gateway's tls.frontend, or nil if there is none.
+func convertClientValidation(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
 	const optional = "optional certificates are not verified here. If the backends check the forwarded certificate, " +
 		"set the mode AllowInsecureFallback in tls.frontend of the Gateway"
-	switch mode := f.at("mode").text(); {
+	switch mode := f.at("mode").takeText(); {
 	case mode == "Request" || mode == "VerifyIfGiven" || mode == "" && f.at("optional").isSet():
-		// Clients without a certificate were already allowed. Now every client is treated as having no certificate.
+		// There is no need to deny requests: clients without a certificate were already allowed, and now every client
+		// is treated as having none.
 		f.markLostNoDeny(optional)
 		return nil
 	case mode != "" && mode != "RequireAndVerify":
@@ -72,13 +73,13 @@ func clientValidation(f field) Map {
 	}
 	var authorities []Map
 	for _, ca := range f.at("caCertificateRefs").items() {
-		authority := compact(Map{"kind": parseRef(ca.take(), "Secret", "").kind, "name": ca.at("name").peek(),
-			"namespace": ca.at("namespace").peek()})
+		authority := compact(Map{"kind": parseRef(ca.takeValue(), "Secret", "").kind, "name": ca.at("name").peekText(),
+			"namespace": ca.at("namespace").peekText()})
 		authority["group"] = ""
 		if authority["kind"] == "ClusterTrustBundle" {
 			authority["group"] = "certificates.k8s.io"
 		}
-		if namespace := ca.at("namespace").peek(); namespace != "" && namespace != f.object.GetNamespace() {
+		if namespace := ca.at("namespace").peekText(); namespace != "" && namespace != f.object.GetNamespace() {
 			ca.markDifferent("it needs a ReferenceGrant from the kind Gateway")
 		}
 		authorities = append(authorities, authority)

@@ -17,8 +17,8 @@ const (
 		"issuer. Give each issuer its own route"
 )
 
-// chooseJWTProvider returns the JWT provider whose claims the authorization rules check, or else the first provider.
-// Rejecting the tokens of the other providers allows no additional requests.
+// chooseJWTProvider picks the one JWT provider to keep: the one whose claims the authorization rules check, or else the
+// first. Dropping the others is safe, because their tokens are then rejected.
 func chooseJWTProvider(jwt field, authorization any) (field, bool) {
 	var named []string
 	for _, rule := range mapsIn(valueAt(authorization, "rules")) {
@@ -44,7 +44,7 @@ func chooseJWTProvider(jwt field, authorization any) (field, bool) {
 			other.markLostNoDeny("its tokens are refused: " + oneIssuerRemedy)
 		}
 	}
-	providers[chosen].at("name").take()
+	providers[chosen].at("name").takeValue()
 	return providers[chosen], true
 }
 
@@ -74,7 +74,7 @@ func canShareAccessPolicy(providers []Map) bool {
 	return len(providers) > 1
 }
 
-func (c *converter) jwt(s *securityPolicy, f, authorization field) Map {
+func (c *converter) convertJWT(s *securityPolicy, f, authorization field) Map {
 	var others []Map
 	var out Map
 	if canShareAccessPolicy(mapsIn(valueAt(f.value, "providers"))) {
@@ -91,7 +91,7 @@ func (c *converter) jwt(s *securityPolicy, f, authorization field) Map {
 		return nil
 	}
 	f.at("failOpen").markLostNoDeny("an invalid token is always refused")
-	if f.at("optional").take() == true {
+	if f.at("optional").takeValue() == true {
 		out["optional"] = true
 	}
 	return compact(mergeMaps(out, Map{"otherIssuers": others}))
@@ -99,57 +99,57 @@ func (c *converter) jwt(s *securityPolicy, f, authorization field) Map {
 
 // convertJWTProvider converts one JWT provider into the jwt field of an AccessPolicy.
 func (c *converter) convertJWTProvider(s *securityPolicy, p field) Map {
-	p.at("name").take()
+	p.at("name").takeValue()
 	if !p.at("issuer").isSet() {
 		p.markLost("an AccessPolicy checks the issuer. Add it, and convert again")
 	}
 	var from []Map
 	for _, h := range p.at("extractFrom.headers").items() {
-		from = append(from, compact(Map{"header": h.at("name").text(), "prefix": h.at("valuePrefix").text()}))
+		from = append(from, compact(Map{"header": h.at("name").takeText(), "prefix": h.at("valuePrefix").takeText()}))
 	}
 	from = append(from, credentialSources(p.at("extractFrom"), "cookies", "params")...)
 	if from == nil {
 		p.markDifferent("a token is read from the header Authorization only, not from the parameter access_token")
 	}
-	return compact(Map{"issuer": p.at("issuer").text(), "audiences": p.at("audiences").texts(), "from": from,
-		"keys": c.convertJWKS(s, p), "claimHeaders": claimHeaders(p), "allowNoExpiry": true})
+	return compact(Map{"issuer": p.at("issuer").takeText(), "audiences": p.at("audiences").takeTexts(), "from": from,
+		"keys": c.convertJWKS(s, p), "claimHeaders": convertClaimHeaders(p), "allowNoExpiry": true})
 }
 
-func claimHeaders(provider field) (out []Map) {
+func convertClaimHeaders(provider field) (out []Map) {
 	for _, h := range provider.at("claimToHeaders").items() {
-		out = append(out, Map{"claim": h.at("claim").text(), "header": h.at("header").text()})
+		out = append(out, Map{"claim": h.at("claim").takeText(), "header": h.at("header").takeText()})
 	}
 	return out
 }
 
 func (c *converter) convertJWKS(s *securityPolicy, provider field) Map {
 	if remote := provider.at("remoteJWKS"); remote.isSet() {
-		if !strings.HasPrefix(remote.at("uri").peek(), "https://") {
+		if !strings.HasPrefix(remote.at("uri").peekText(), "https://") {
 			remote.at("uri").markLost("keys are fetched with HTTPS only. Use it, or copy the keys into localJWKS")
 		}
-		markServerLost(remote)
+		markProviderBackendLost(remote)
 		remote.at("failedRefetchDuration").markDifferent("Fleetgate decides when keys are fetched again")
-		remote.at("cacheDuration").ignore("300s")
+		remote.at("cacheDuration").ignoreIfOneOf("300s")
 		remote.at("cacheDuration").markDifferent("a new or removed key takes effect within 31 s")
-		return Map{"url": remote.at("uri").text()}
+		return Map{"url": remote.at("uri").takeText()}
 	}
 	local := provider.at("localJWKS")
-	if local.at("type").text() == "ValueRef" {
-		s.namespaceBound = true
+	if local.at("type").takeText() == "ValueRef" {
+		s.worksOnlyInOwnNamespace = true
 		return Map{"configMapRef": c.configMapRef(local.at("valueRef"), "jwks")}
 	}
-	if !isPublicJWKS(local.at("inline").peek()) {
+	if !isPublicJWKS(local.at("inline").peekText()) {
 		local.forceMarkLost("it is no set of public keys. Sign tokens with RSA, ECDSA or Ed25519")
 		return nil
 	}
-	s.inlineJWKS = local.at("inline").text()
+	s.inlineJWKS = local.at("inline").takeText()
 	return Map{"configMapRef": Map{"name": s.jwksConfigMapName()}}
 }
 
-// markServerLost marks the backendRefs and backendSettings of an identity provider as lost. The loss is safe, because
+// markProviderBackendLost marks the backendRefs and backendSettings of an identity provider as lost. The loss is safe, because
 // the provider's URL and certificate still identify it.
-func markServerLost(f field) {
-	for _, server := range serverRefs(f) {
+func markProviderBackendLost(f field) {
+	for _, server := range backendRefFields(f) {
 		server.markLostNoDeny("the provider is reached by its URL, with the system's authorities. For others, set " +
 			"caConfigMapRef in the AccessPolicy")
 	}
@@ -164,13 +164,13 @@ func isPublicJWKS(set string) bool {
 		!slices.ContainsFunc(parsed.Keys, func(key Map) bool { return key["d"] != nil || key["k"] != nil })
 }
 
-// configMapRef returns a reference to the ConfigMap key that Envoy Gateway reads. That is the given default key if it
-// exists, or else the first key in sorted order.
+// configMapRef returns a reference to the ConfigMap key that Envoy Gateway reads: the given default key if the
+// ConfigMap has it, or else the first key in sorted order.
 func (c *converter) configMapRef(f field, usual string) Map {
-	f.at("group").ignore("")
-	f.at("kind").ignore("ConfigMap")
-	out := Map{"name": f.at("name").text()}
-	if o, ok := c.in.Get("", "ConfigMap", f.object.GetNamespace(), f.at("name").peek()); ok {
+	f.at("group").ignoreIfOneOf("")
+	f.at("kind").ignoreIfOneOf("ConfigMap")
+	out := Map{"name": f.at("name").takeText()}
+	if o, ok := c.in.Get("", "ConfigMap", f.object.GetNamespace(), f.at("name").peekText()); ok {
 		if data, _ := o.Object["data"].(Map); data[usual] != nil {
 			out["key"] = usual
 		} else if len(data) > 0 {
@@ -183,11 +183,11 @@ func (c *converter) configMapRef(f field, usual string) Map {
 // redirectURLPattern matches a redirect URL, which may contain Envoy command operators, and captures its path.
 var redirectURLPattern = regexp.MustCompile(`^[^/]*//[^/]*(/.*)$`)
 
-// oidc converts the oidc field of a SecurityPolicy. jwt is the policy's jwt field, which Envoy Gateway uses to read the
+// convertOIDC converts the oidc field of a SecurityPolicy. jwt is the policy's jwt field, which Envoy Gateway uses to read the
 // claims of a session.
-func (s *securityPolicy) oidc(f, jwt field) Map {
+func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 	callback := "/oauth2/callback"
-	if match := redirectURLPattern.FindStringSubmatch(f.at("redirectURL").peek()); match != nil {
+	if match := redirectURLPattern.FindStringSubmatch(f.at("redirectURL").peekText()); match != nil {
 		callback = match[1]
 		f.at("redirectURL").markDifferent("only its path is used. Register it at the provider " +
 			"for each host of the routes")
@@ -196,17 +196,17 @@ func (s *securityPolicy) oidc(f, jwt field) Map {
 	if id := f.at("clientIDRef"); id.isSet() {
 		idRef = s.secretRef(id)
 	}
-	markServerLost(f.at("provider"))
+	markProviderBackendLost(f.at("provider"))
 	f.at("resources").markLostNoDeny("the provider is asked for no resource. " +
 		"Configure the audience of the client there")
 	const either = "a policy has either OIDC or JWT. Give clients with tokens a rule that matches the header " +
 		"Authorization"
 	if valueAt(f.root().value, "authorization") == nil {
 		f.at("passThroughAuthHeader").markLostNoDeny(either)
-	} else { // Otherwise, sessions would pass the rules that were meant for tokens.
+	} else { // Deny requests: without JWT, OIDC sessions would pass the authorization rules meant for tokens.
 		f.at("passThroughAuthHeader").markLost(either)
 	}
-	f.at("refreshToken").take()
+	f.at("refreshToken").takeValue()
 	for _, name := range []string{"authorizationEndpoint", "tokenEndpoint", "endSessionEndpoint"} {
 		f.at("provider." + name).markDifferent("the endpoints are always discovered")
 	}
@@ -215,18 +215,18 @@ func (s *securityPolicy) oidc(f, jwt field) Map {
 		f.at(name).markDifferent("sessions are in encrypted cookies of Fleetgate's own, for one host, " +
 			"which backends do not get")
 	}
-	scopes := slices.DeleteFunc(f.at("scopes").texts(), func(scope string) bool { return scope == "openid" })
-	out := compact(Map{"issuer": f.at("provider.issuer").text(), "clientID": f.at("clientID").text(),
+	scopes := slices.DeleteFunc(f.at("scopes").takeTexts(), func(scope string) bool { return scope == "openid" })
+	out := compact(Map{"issuer": f.at("provider.issuer").takeText(), "clientID": f.at("clientID").takeText(),
 		"clientIDRef": compactOrNil(idRef), "secretRef": s.secretRef(f.at("clientSecret")), "scopes": scopes,
 		"callbackPath": callback,
-		"logoutPath":   cmp.Or(f.at("logoutPath").text(), "/logout"), "claimHeaders": sessionClaims(f, jwt),
-		"forwardAccessToken": f.at("forwardAccessToken").take()})
+		"logoutPath":   cmp.Or(f.at("logoutPath").takeText(), "/logout"), "claimHeaders": convertSessionClaimHeaders(f, jwt),
+		"forwardAccessToken": f.at("forwardAccessToken").takeValue()})
 	f.markDifferent("users log in again. Only a GET that accepts HTML is sent to the provider; other requests get 401")
 	return out
 }
 
-// sessionClaims converts a JWT provider that reads the cookies of an OIDC login, and returns its claim headers.
-func sessionClaims(oidc, jwt field) []Map {
+// convertSessionClaimHeaders converts a JWT provider that reads the cookies of an OIDC login, and returns its claim headers.
+func convertSessionClaimHeaders(oidc, jwt field) []Map {
 	if !jwt.isSet() {
 		return nil
 	}
@@ -238,11 +238,11 @@ func sessionClaims(oidc, jwt field) []Map {
 	if !ok {
 		return nil
 	}
-	if issuer := p.at("issuer").text(); issuer != "" && issuer != oidc.at("provider.issuer").peek() {
+	if issuer := p.at("issuer").takeText(); issuer != "" && issuer != oidc.at("provider.issuer").peekText() {
 		p.markLost("a policy has either OIDC or JWT. Write a policy for each")
 	}
-	if audiences := p.at("audiences"); slices.Contains(audiences.texts(), oidc.at("clientID").peek()) {
-		audiences.take()
+	if audiences := p.at("audiences"); slices.Contains(audiences.takeTexts(), oidc.at("clientID").peekText()) {
+		audiences.takeValue()
 	} else {
 		audiences.markLost("the audience of a session is the client's ID. Check another one with claims")
 	}
@@ -250,5 +250,5 @@ func sessionClaims(oidc, jwt field) []Map {
 	for _, name := range []string{"remoteJWKS", "extractFrom"} {
 		p.at(name).markDifferent("claims come from the ID token of the session, and from the provider's user info")
 	}
-	return claimHeaders(p)
+	return convertClaimHeaders(p)
 }

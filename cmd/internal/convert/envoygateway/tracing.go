@@ -10,32 +10,32 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// tracing is the converted tracing configuration of an EnvoyProxy.
-type tracing struct {
+// tracingConfig is the converted tracing configuration of an EnvoyProxy.
+type tracingConfig struct {
 	notes     *convert.Notes
 	spec      Map // the tracing field of an XTelemetryPolicy, without its collector
 	collector *backend
 }
 
 // convertTracing converts an EnvoyProxy's tracing. It returns nil if tracing is not set or cannot be converted.
-func (c *converter) convertTracing(f field) *tracing {
+func (c *converter) convertTracing(f field) *tracingConfig {
 	if !f.isSet() {
 		return nil
 	}
 	provider := f.at("provider")
-	if cmp.Or(provider.at("type").text(), "OpenTelemetry") != "OpenTelemetry" {
+	if cmp.Or(provider.at("type").takeText(), "OpenTelemetry") != "OpenTelemetry" {
 		f.markLost("spans are sent with OTLP over gRPC only. Put an OpenTelemetry collector in front of yours")
 		return nil
 	}
-	t := &tracing{notes: f.notes, collector: c.collector(provider), spec: compact(Map{"mode": "Enabled",
-		"provider":    compact(Map{"headers": provider.at("openTelemetry.headers").take()}),
-		"serviceName": provider.at("serviceName").text(), "samplingRate": samplingRate(f),
-		"attributes": spanAttributes(f)})}
+	t := &tracingConfig{notes: f.notes, collector: c.resolveCollector(provider), spec: compact(Map{"mode": "Enabled",
+		"provider":    compact(Map{"headers": provider.at("openTelemetry.headers").takeValue()}),
+		"serviceName": provider.at("serviceName").takeText(), "samplingRate": convertSamplingRate(f),
+		"attributes": convertSpanAttributes(f)})}
 	if t.collector == nil {
 		f.markLost("spans go to one Service or hostname. Name one, and convert again")
 		return nil
 	}
-	if !f.validate("XTelemetryPolicy", t.policySpec(placeholderServer())) {
+	if !f.validate("XTelemetryPolicy", t.policySpec(placeholderBackendRef())) {
 		return nil
 	}
 	f.markDifferent("it becomes an XTelemetryPolicy for each Gateway. " +
@@ -44,21 +44,21 @@ func (c *converter) convertTracing(f field) *tracing {
 }
 
 // policySpec returns the spec of an XTelemetryPolicy with the given collector and without targets.
-func (t *tracing) policySpec(collector Map) Map {
+func (t *tracingConfig) policySpec(collector Map) Map {
 	return Map{"tracing": mergeMaps(t.spec, Map{"provider": Map{"backendRef": collector}})}
 }
 
-// collector returns the backend that receives spans or logs. It returns nil unless there is exactly one backend and
+// resolveCollector returns the backend that receives spans or logs. It returns nil unless there is exactly one backend and
 // that backend can be converted.
-func (c *converter) collector(f field) *backend {
-	switch all := serverRefs(f); {
+func (c *converter) resolveCollector(f field) *backend {
+	switch all := backendRefFields(f); {
 	case len(all) == 1:
-		f.at("port").ignore("4317")
-		reference, _ := all[0].take().(Map)
+		f.at("port").ignoreIfOneOf("4317")
+		reference, _ := all[0].takeValue().(Map)
 		return c.backendOf(reference, f.object.GetNamespace())
 	case all == nil && f.at("host").isSet():
-		b := backendForHostname(f.at("host"), cmp.Or(f.at("port").take(), 4317), false, nil)
-		if !strings.Contains(f.at("host").peek(), ".") {
+		b := backendForHostname(f.at("host"), cmp.Or(f.at("port").takeValue(), 4317), false, nil)
+		if !strings.Contains(f.at("host").peekText(), ".") {
 			f.at("host").markDifferent("it is resolved in the namespace of each Gateway, where its Envoys run")
 		}
 		return b
@@ -66,8 +66,9 @@ func (c *converter) collector(f field) *backend {
 	return nil
 }
 
-func samplingRate(f field) any {
-	// The sampler overrides the rate. Use the rate 0, because tracing all requests may be costly.
+func convertSamplingRate(f field) any {
+	// A sampler overrides the rate, and cannot be converted. Use the rate 0, because tracing all requests may be
+	// costly.
 	if f.at("provider.openTelemetry.sampler").isSet() {
 		f.at("provider.openTelemetry.sampler").markLost("only the traces that callers begin are sampled. Set " +
 			"samplingRate in the XTelemetryPolicy")
@@ -75,40 +76,40 @@ func samplingRate(f field) any {
 		f.at("samplingFraction").markNoEffect("the sampler decides")
 		return Map{"numerator": 0}
 	}
-	if percent := f.at("samplingRate").take(); percent != nil {
+	if percent := f.at("samplingRate").takeValue(); percent != nil {
 		return Map{"numerator": percent}
 	}
-	return f.at("samplingFraction").take()
+	return f.at("samplingFraction").takeValue()
 }
 
-// headerOperator matches the command operator for a request header, and captures the header's name.
-var headerOperator = regexp.MustCompile(`^%(?:REQ|REQUEST_HEADER)\(([-A-Za-z0-9]+)\)%$`)
+// headerOperatorPattern matches the command operator for a request header, and captures the header's name.
+var headerOperatorPattern = regexp.MustCompile(`^%(?:REQ|REQUEST_HEADER)\(([-A-Za-z0-9]+)\)%$`)
 
-// spanAttributes converts span tags, from both customTags and tags.
-func spanAttributes(f field) (out []Map) {
+// convertSpanAttributes converts span tags, from both customTags and tags.
+func convertSpanAttributes(f field) (out []Map) {
 	const remedy = "an attribute is a text, a header or an attributeKey. Add one to the XTelemetryPolicy"
 	add := func(name, source, key, value string) {
 		out = append(out, Map{"name": name, "sourceType": source, key: value})
 	}
 	for name, tag := range f.at("customTags").entries() {
-		tag.at("type").take()
+		tag.at("type").takeValue()
 		switch {
 		case valueAt(f.value, "tags", name) != nil:
 			tag.markNoEffect("tags has the same name")
-		case tag.at("literal.value").peek() != "":
-			add(name, "Literal", "literalValue", tag.at("literal.value").text())
-		case tag.at("requestHeader.name").peek() != "":
-			add(name, "Header", "headerName", tag.at("requestHeader.name").text())
+		case tag.at("literal.value").peekText() != "":
+			add(name, "Literal", "literalValue", tag.at("literal.value").takeText())
+		case tag.at("requestHeader.name").peekText() != "":
+			add(name, "Header", "headerName", tag.at("requestHeader.name").takeText())
 			tag.at("requestHeader.defaultValue").markDifferent("the span of a request without the header lacks the tag")
 		default:
 			tag.markLost(remedy)
 		}
 	}
 	for name, tag := range f.at("tags").entries() {
-		if header := headerOperator.FindStringSubmatch(tag.text()); header != nil {
+		if header := headerOperatorPattern.FindStringSubmatch(tag.takeText()); header != nil {
 			add(name, "Header", "headerName", header[1])
-		} else if tag.peek() != "" && !strings.Contains(tag.peek(), "%") {
-			add(name, "Literal", "literalValue", tag.peek())
+		} else if tag.peekText() != "" && !strings.Contains(tag.peekText(), "%") {
+			add(name, "Literal", "literalValue", tag.peekText())
 		} else {
 			tag.markLost(remedy)
 		}
@@ -117,7 +118,7 @@ func spanAttributes(f field) (out []Map) {
 }
 
 // writeTracing adds the XTelemetryPolicy of a Gateway. service is the default service name of the Gateway's spans.
-func (c *converter) writeTracing(t *tracing, g *parent, service string) {
+func (c *converter) writeTracing(t *tracingConfig, g *parent, service string) {
 	const kind = "XTelemetryPolicy"
 	namespace := g.GetNamespace()
 	if !t.collector.isUsableIn(namespace) {
@@ -125,8 +126,8 @@ func (c *converter) writeTracing(t *tracing, g *parent, service string) {
 			"Copy them and its Backend into the Gateway's namespace, and add an XTelemetryPolicy there")
 		return
 	}
-	spec := mergeMaps(Map{"targetRefs": []Map{convert.Target("Gateway", g.copyName, "")},
+	spec := mergeMaps(Map{"targetRefs": []Map{convert.Target("Gateway", g.outputName, "")},
 		"tracing": Map{"serviceName": service}},
 		t.policySpec(c.backendRef(t.notes, experimentalGroup, kind, namespace, t.collector)))
-	c.add(t.notes, experimentalAPI, kind, namespace, g.copyName, spec)
+	c.addOutputObject(t.notes, experimentalAPI, kind, namespace, g.outputName, spec)
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// traffic is a converted BackendTrafficPolicy.
-type traffic struct {
+// convertedTrafficPolicy is a converted BackendTrafficPolicy.
+type convertedTrafficPolicy struct {
 	*fieldTracker
 	mergesWithGateway bool // the policy merges with the Gateway's policy instead of replacing it
 	spec              Map  // spec of a TrafficPolicy, without targets
-	rule              Map  // the retry and timeouts fields for route rules
-	limits            []limit
+	routeRuleFields   Map  // the retry and timeouts fields for route rules
+	limits            []rateLimit
 }
 
 const keepaliveDefaultsNote = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
@@ -28,45 +28,45 @@ var resetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages":
 	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
 	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}}
 
-func (c *converter) convertTraffic(o convert.Object) (*traffic, field) {
+func (c *converter) convertTraffic(o convert.Object) (*convertedTrafficPolicy, field) {
 	spec := c.readSpec(o, "spec.rateLimit")
-	t := &traffic{fieldTracker: spec.fieldTracker, mergesWithGateway: spec.at("mergeType").text() != "",
-		limits: rateLimits(spec.at("rateLimit"))}
+	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker, mergesWithGateway: spec.at("mergeType").takeText() != "",
+		limits: convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = compact(Map{
 		"loadBalancing":         loadBalancing(spec.at("loadBalancer")),
-		"proxyProtocol":         spec.at("proxyProtocol.version").text(),
+		"proxyProtocol":         spec.at("proxyProtocol.version").takeText(),
 		"healthCheck":           healthCheck(spec.at("healthCheck.active")),
 		"errorPages":            c.errorPages(spec.at("responseOverride")),
 		"outlierDetection":      outlierDetection(spec.at("healthCheck.passive")),
 		"upgrades":              upgrades(spec.at("httpUpgrade")),
 		"compression":           append(compression(spec.at("compressor")), compression(spec.at("compression"))...),
-		"maxRequestBody":        spec.at("requestBuffer.limit").take(),
+		"maxRequestBody":        spec.at("requestBuffer.limit").takeValue(),
 		"connectTimeout":        spec.at("timeout.tcp.connectTimeout").clampDuration("10ms", "2m"),
 		"connectionIdleTimeout": idleTimeout(spec.at("timeout.http.connectionIdleTimeout")),
-		"streamIdleTimeout":     spec.at("timeout.http.streamIdleTimeout").text(),
-		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").take(),
+		"streamIdleTimeout":     spec.at("timeout.http.streamIdleTimeout").takeText(),
+		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").takeValue(),
 			"idle":     keepalive.at("idleTime").clampDuration("1s", "2h"),
 			"interval": keepalive.at("interval").clampDuration("1s", "2h")}),
-		"circuitBreaker": compactOrNil(Map{"maxConnections": breaker.at("maxConnections").take(),
-			"maxPendingRequests": breaker.at("maxPendingRequests").take(),
-			"maxRequests":        breaker.at("maxParallelRequests").take(),
-			"maxRetries":         breaker.at("maxParallelRetries").take()})})
+		"circuitBreaker": compactOrNil(Map{"maxConnections": breaker.at("maxConnections").takeValue(),
+			"maxPendingRequests": breaker.at("maxPendingRequests").takeValue(),
+			"maxRequests":        breaker.at("maxParallelRequests").takeValue(),
+			"maxRetries":         breaker.at("maxParallelRetries").takeValue()})})
 	keepalive.markDifferent(keepaliveDefaultsNote)
 	spec.at("requestBuffer.limit").markDifferent("the body is limited but not buffered, so a backend may see its " +
 		"first part. A 413 has another body")
-	spec.reportTuning(backendTuning)
-	spec.dropInvalid("TrafficPolicy", t.spec, spec.sourceField)
-	t.rule = compact(Map{"retry": retry(spec.at("retry")), "timeouts": compactOrNil(Map{
-		"request":        spec.at("timeout.http.requestTimeout").text(),
-		"backendRequest": spec.at("retry.perRetry.timeout").text()})})
-	capAttemptTimeout(t.rule)
-	spec.dropInvalid("HTTPRoute", t.rule, spec.sourceField)
+	spec.reportTuning(backendTuningNotes)
+	spec.dropInvalidFields("TrafficPolicy", t.spec, spec.sourceField)
+	t.routeRuleFields = compact(Map{"retry": retry(spec.at("retry")), "timeouts": compactOrNil(Map{
+		"request":        spec.at("timeout.http.requestTimeout").takeText(),
+		"backendRequest": spec.at("retry.perRetry.timeout").takeText()})})
+	capAttemptTimeout(t.routeRuleFields)
+	spec.dropInvalidFields("HTTPRoute", t.routeRuleFields, spec.sourceField)
 	return t, spec
 }
 
 func idleTimeout(f field) string {
-	if d, err := time.ParseDuration(f.peek()); err == nil && d == 0 { // zero means no timeout
+	if d, err := time.ParseDuration(f.peekText()); err == nil && d == 0 { // zero means no timeout
 		f.markDifferent("it becomes 1h, the longest that Fleetgate allows")
 		return "1h"
 	}
@@ -74,25 +74,25 @@ func idleTimeout(f field) string {
 }
 
 func loadBalancing(f field) Map {
-	kind := f.at("type").peek()
+	kind := f.at("type").peekText()
 	if !slices.Contains([]string{"LeastRequest", "RoundRobin", "Random", "ConsistentHash"}, kind) {
 		f.markLost("choose LeastRequest, RoundRobin, Random or ConsistentHash")
 		return nil
 	}
-	out := compact(Map{"type": f.at("type").text(), "slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
+	out := compact(Map{"type": f.at("type").takeText(), "slowStart": f.at("slowStart.window").clampDuration("1s", "1h")})
 	if kind != "ConsistentHash" {
 		return out
 	}
 	hash := f.at("consistentHash")
-	hash.at("tableSize").ignore("65537")
+	hash.at("tableSize").ignoreIfOneOf("65537")
 	names := slices.Concat(hash.at("headers").items(), hash.at("queryParams").items())
-	switch by := hash.at("type").text(); {
+	switch by := hash.at("type").takeText(); {
 	case by == "SourceIP":
 		out["by"] = Map{"type": "Address"}
 	case by == "Header":
-		out["by"] = Map{"type": by, "name": hash.at("header.name").text()}
+		out["by"] = Map{"type": by, "name": hash.at("header.name").takeText()}
 	case by == "Cookie":
-		out["by"] = compact(Map{"type": by, "name": hash.at("cookie.name").text(),
+		out["by"] = compact(Map{"type": by, "name": hash.at("cookie.name").takeText(),
 			"lifetime": hash.at("cookie.ttl").clampDuration("0s", "9600h")})
 		if hash.at("cookie.ttl").isSet() {
 			hash.at("cookie.attributes").markDifferent("the cookie has Path=/ and HttpOnly, and no other attribute, " +
@@ -102,7 +102,7 @@ func loadBalancing(f field) Map {
 		}
 	case len(names) == 1:
 		kind := map[string]string{"Headers": "Header", "QueryParams": "QueryParameter"}[by]
-		out["by"] = Map{"type": kind, "name": names[0].at("name").text()}
+		out["by"] = Map{"type": kind, "name": names[0].at("name").takeText()}
 	default:
 		f.markLost("a hash is of one header, cookie or parameter. Choose one")
 		return nil
@@ -115,13 +115,13 @@ func healthCheck(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
-	f.at("http.method").ignore("GET")
-	out := compact(Map{"type": f.at("type").text(), "timeout": f.at("timeout").clampDuration("10ms", "1500ms"),
+	f.at("http.method").ignoreIfOneOf("GET")
+	out := compact(Map{"type": f.at("type").takeText(), "timeout": f.at("timeout").clampDuration("10ms", "1500ms"),
 		"interval":           cmp.Or(f.at("interval").clampDuration("1s", "1h"), "3s"),
-		"healthyThreshold":   f.at("healthyThreshold").take(),
-		"unhealthyThreshold": cmp.Or(f.at("unhealthyThreshold").take(), 3), "path": f.at("http.path").text(),
-		"host": f.at("http.hostname").text(), "statuses": f.at("http.expectedStatuses").take(),
-		"service": f.at("grpc.service").text()})
+		"healthyThreshold":   f.at("healthyThreshold").takeValue(),
+		"unhealthyThreshold": cmp.Or(f.at("unhealthyThreshold").takeValue(), 3), "path": f.at("http.path").takeText(),
+		"host": f.at("http.hostname").takeText(), "statuses": f.at("http.expectedStatuses").takeValue(),
+		"service": f.at("grpc.service").takeText()})
 	if out["type"] == "HTTP" && out["statuses"] == nil {
 		out["statuses"] = []int{200}
 	}
@@ -133,20 +133,20 @@ func outlierDetection(f field) Map {
 	if !f.isSet() {
 		return nil
 	}
-	f.at("interval").ignore("3s")
-	f.at("consecutiveLocalOriginFailures").ignore("5")
-	f.at("alwaysEjectOneEndpoint").take()
-	out := compact(Map{"consecutiveErrors": f.at("consecutive5XxErrors").take(),
+	f.at("interval").ignoreIfOneOf("3s")
+	f.at("consecutiveLocalOriginFailures").ignoreIfOneOf("5")
+	f.at("alwaysEjectOneEndpoint").takeValue()
+	out := compact(Map{"consecutiveErrors": f.at("consecutive5XxErrors").takeValue(),
 		"ejectionTime":      f.at("baseEjectionTime").clampDuration("1s", "1h"),
-		"maxEjectedPercent": cmp.Or(f.at("maxEjectionPercent").take(), 10)})
+		"maxEjectedPercent": cmp.Or(f.at("maxEjectionPercent").takeValue(), 10)})
 	f.markDifferent("one endpoint can always be ejected")
 	return out
 }
 
 func compression(f field) (out []string) {
 	for _, item := range f.items() {
-		out = append(out, item.at("type").text())
-		item.at(strings.ToLower(item.at("type").peek())).take()
+		out = append(out, item.at("type").takeText())
+		item.at(strings.ToLower(item.at("type").peekText())).takeValue()
 		item.at("minContentLength").markDifferent("responses of 256 bytes or more are compressed")
 	}
 	f.markDifferent("responses below 256 bytes are not compressed, an ETag becomes weak instead of being " +
@@ -157,12 +157,12 @@ func compression(f field) (out []string) {
 func upgrades(f field) (out []string) {
 	for _, item := range f.items() {
 		known := []string{"websocket", "SPDY/3.1", "tailscale-control-protocol", "DERP"}
-		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, item.at("type").peek()) })
+		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, item.at("type").peekText()) })
 		if i < 0 {
 			item.markLost("the upgrades are " + strings.Join(known, ", "))
 			continue
 		}
-		item.at("type").take()
+		item.at("type").takeValue()
 		if i > 0 {
 			out = append(out, known[i])
 		}
@@ -172,11 +172,11 @@ func upgrades(f field) (out []string) {
 }
 
 func (c *converter) errorPages(f field) (pages []Map) {
-	const codesOfPage = 40 // the most status codes that the schema allows for one page
+	const maxCodesPerPage = 40 // the most status codes that the schema allows for one page
 	var taken []int
 	for _, item := range f.items() {
 		response := item.at("response")
-		item.at("source").ignore("All")
+		item.at("source").ignoreIfOneOf("All")
 		if !response.isSet() || response.at("statusCode").isSet() || item.at("match.responseHeaders").isSet() {
 			item.markLost("an error page is chosen by the status, and keeps it. Redirect in the application")
 			continue
@@ -187,7 +187,7 @@ func (c *converter) errorPages(f field) (pages []Map) {
 		})
 		taken = append(taken, codes...)
 		body := c.convertBody(response)
-		for some := range slices.Chunk(codes, codesOfPage) {
+		for some := range slices.Chunk(codes, maxCodesPerPage) {
 			pages = append(pages, mergeMaps(body, Map{"codes": some}))
 		}
 		response.markDifferent("the body is sent as it is, without Envoy's operators, and fewer headers are kept")
@@ -198,9 +198,9 @@ func (c *converter) errorPages(f field) (pages []Map) {
 // errorCodes returns the error status codes (400 to 599) in a list of codes and code ranges.
 func errorCodes(f field) (codes []int) {
 	for _, code := range f.items() {
-		code.at("type").take()
-		first := atoi(cmp.Or(code.at("value").text(), code.at("range.start").text()))
-		last := atoi(cmp.Or(code.at("value").text(), code.at("range.end").text()))
+		code.at("type").takeValue()
+		first := atoi(cmp.Or(code.at("value").takeText(), code.at("range.start").takeText()))
+		last := atoi(cmp.Or(code.at("value").takeText(), code.at("range.end").takeText()))
 		if first < 400 {
 			code.markLost("only statuses from 400 on can have a page")
 		}
@@ -214,22 +214,22 @@ func errorCodes(f field) (codes []int) {
 
 // convertBody converts the body and the content type of a response.
 func (c *converter) convertBody(response field) Map {
-	out := Map{"contentType": cmp.Or(response.at("contentType").text(), "text/plain")}
-	if response.at("body.type").text() == "ValueRef" {
+	out := Map{"contentType": cmp.Or(response.at("contentType").takeText(), "text/plain")}
+	if response.at("body.type").takeText() == "ValueRef" {
 		out["configMapRef"] = c.configMapRef(response.at("body.valueRef"), "response.body")
 	} else {
-		out["body"] = response.at("body.inline").text()
+		out["body"] = response.at("body.inline").takeText()
 	}
 	return compact(out)
 }
 
 func retry(f field) Map {
-	if !f.isSet() || f.at("numRetries").text() == "0" {
+	if !f.isSet() || f.at("numRetries").takeText() == "0" {
 		return nil
 	}
 	var codes []int
-	triggers := f.at("retryOn.triggers").texts()
-	if listed := f.at("retryOn.httpStatusCodes").texts(); triggers == nil ||
+	triggers := f.at("retryOn.triggers").takeTexts()
+	if listed := f.at("retryOn.httpStatusCodes").takeTexts(); triggers == nil ||
 		slices.Contains(triggers, "retriable-status-codes") {
 		for _, code := range listed {
 			if atoi(code) >= 400 {
@@ -247,8 +247,8 @@ func retry(f field) Map {
 			"retriable-4xx": {409}}[trigger]...)
 	}
 	slices.Sort(codes)
-	out := compact(Map{"attempts": cmp.Or(f.at("numRetries").take(), 2),
-		"backoff": f.at("perRetry.backOff.baseInterval").text()})
+	out := compact(Map{"attempts": cmp.Or(f.at("numRetries").takeValue(), 2),
+		"backoff": f.at("perRetry.backOff.baseInterval").takeText()})
 	if codes != nil {
 		out["codes"] = slices.Compact(codes)
 	}

@@ -7,10 +7,11 @@ import (
 	"slices"
 )
 
-// The tables in this file list the fields that only tune buffers, windows and connections. Each entry describes
-// Fleetgate's behavior in place of the field. The numbers come from package translate/envoy.
+// The tables in this file list the Envoy Gateway policy fields that only tune buffers, windows and connections. Such a
+// field is not converted, and its entry says how Fleetgate behaves instead. The numbers come from package
+// translate/envoy.
 
-var sharedTuning = map[string]string{
+var sharedTuningNotes = map[string]string{
 	"connection.bufferLimit": "a connection buffers 32 KiB, and then reads no more until the other side has caught " +
 		"up. That limits the size of no body, but one above 1 MiB is not retried",
 	"connection.socketBufferLimit":  "sockets have the kernel's buffers",
@@ -19,7 +20,7 @@ var sharedTuning = map[string]string{
 	"http2.connectionKeepalive":     "TCP keepalive finds dead peers, and no pings are sent",
 }
 
-var clientTuning = map[string]string{
+var clientTuningNotes = map[string]string{
 	"http2.initialConnectionWindowSize":                   "the window of a connection is 1 MiB",
 	"http2.maxConcurrentStreams":                          "a client may have 1,024 requests on a connection",
 	"connection.maxAcceptPerSocketEvent":                  "Envoy's default applies",
@@ -28,7 +29,7 @@ var clientTuning = map[string]string{
 	"tls.session": "Envoy's defaults say whether sessions are resumed",
 }
 
-var backendTuning = map[string]string{
+var backendTuningNotes = map[string]string{
 	"http2.initialConnectionWindowSize":       "the window of a connection is 24 MiB",
 	"http2.maxConcurrentStreams":              "the backend and Envoy's default limit the requests on a connection",
 	"connection.preconnect":                   "a connection is opened when a request needs it",
@@ -39,9 +40,10 @@ var backendTuning = map[string]string{
 	"loadBalancer.consistentHash.tableSize":   "the table has 16,381 entries",
 }
 
-// reportTuning reports a difference for each field of a policy that is listed in sharedTuning or in the table own.
+// reportTuning reports a difference for each field of a policy that is listed in sharedTuningNotes, or in the given
+// table for that kind of policy.
 func (f field) reportTuning(own map[string]string) {
-	for _, table := range []map[string]string{sharedTuning, own} {
+	for _, table := range []map[string]string{sharedTuningNotes, own} {
 		for _, path := range slices.Sorted(maps.Keys(table)) {
 			f.at(path).markTuningDifferent(table[path])
 		}

@@ -44,7 +44,8 @@ func compactOrNil(m Map) Map {
 	return m
 }
 
-// mergeMaps returns a copy of base with the values of over applied. It merges nested maps, and replaces lists.
+// mergeMaps returns a copy of the first map, overlaid with the values of the second. It merges nested maps, and
+// replaces lists.
 func mergeMaps(base, over Map) Map {
 	out := Map{}
 	maps.Copy(out, base)

@@ -13,20 +13,21 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// access holds the address restrictions, the authentication and the rate limits of an Ingress.
-type access struct {
-	addresses     Map
-	authMethods   []Map // each item is the authentication field of one AccessPolicy
-	limits        []Map
-	satisfyAny    bool        // an allowed address or any one authentication method is enough
-	exemptPattern string      // regular expression for the addresses that are exempt from rate limits
-	policySets    []policySet // set once the AccessPolicies are written
-	withoutAuth   *access     // the variant for the paths in no-auth-locations, created on first use
+// accessSettings holds the address restrictions, the authentication and the rate limits of an Ingress.
+type accessSettings struct {
+	addresses              Map
+	authMethods            []Map // each item is the authentication field of one AccessPolicy
+	rateLimits             []Map
+	satisfyAny             bool                  // an allowed address or any one authentication method is enough
+	rateLimitExemptPattern string                // regular expression for the addresses that are exempt from rate limits
+	policySets             []conditionalPolicies // set once the AccessPolicies are written
+	// a copy without authentication, for the paths in no-auth-locations; created on first use
+	withoutAuth *accessSettings
 }
 
-// authSetsHeader reports whether forward authentication sets the header that e changes. A header filter runs after
-// authentication, so it would overwrite that value.
-func (a *access) authSetsHeader(e headerEdit) bool {
+// authSetsHeader reports whether forward authentication sets the header that an edit changes. A header filter runs
+// after authentication, so the edit would overwrite the value from the authorization server.
+func (a *accessSettings) authSetsHeader(e headerEdit) bool {
 	return slices.ContainsFunc(a.authMethods, func(login Map) bool {
 		forward, _ := login["forward"].(Map)
 		names, _ := forward["responseHeaders"].([]string)
@@ -34,10 +35,10 @@ func (a *access) authSetsHeader(e headerEdit) bool {
 	})
 }
 
-// policySet names the AccessPolicies that apply to the requests that match a header.
-type policySet struct {
-	header   Map // nil matches all other requests
-	policies []string
+// conditionalPolicies names the AccessPolicies that apply to the requests that satisfy one header match.
+type conditionalPolicies struct {
+	headerMatch Map // nil matches the requests that no other set matches
+	policyNames []string
 }
 
 // restrictions returns the annotations of the Ingress that may restrict access.
@@ -50,11 +51,11 @@ func (ing *ingress) restrictions() map[string]string {
 	return out
 }
 
-// mayRestrict reports whether an annotation may restrict access. It also judges by the name, so that it covers unknown
-// annotations of other controllers.
+// mayRestrict reports whether an annotation may restrict access. Besides consulting the annotations table, it looks for
+// words such as "auth" in the name, so that it also covers the annotations of other controllers.
 func mayRestrict(annotation string) bool {
 	e, _ := lookupAnnotation(annotation)
-	return e.support == denies || strings.Contains(annotation, "auth") ||
+	return e.support == supportDenied || strings.Contains(annotation, "auth") ||
 		strings.HasSuffix(annotation, "-source-range") || strings.HasSuffix(annotation, "-snippet")
 }
 
@@ -80,7 +81,7 @@ func (c *conversion) readAccess(ing *ingress) {
 		}
 		a.authMethods = a.authMethods[:1]
 	}
-	readLimits(ing)
+	readRateLimits(ing)
 }
 
 // parseRanges parses a comma-separated list of IP addresses and CIDR ranges.
@@ -114,7 +115,7 @@ func (c *conversion) readAddresses(ing *ingress) {
 		switch {
 		case err != nil:
 			ing.deny(key, err.Error())
-		case len(parsed) > 0 && c.controller.usesOtherAddressHeader():
+		case len(parsed) > 0 && c.controller.usesCustomClientIPHeader():
 			ing.deny(key, onlyForwardedForNote)
 			fallthrough
 		case len(parsed) > 0:
@@ -164,12 +165,13 @@ func readBasicAuth(ing *ingress) Map {
 	return nil
 }
 
-// readLimits converts each nginx rate to two rate limits, because a token bucket holds exactly the requests of its
-// period. The first limit enforces the burst. The second uses the next longer period, and enforces the rate.
-func readLimits(ing *ingress) {
+// readRateLimits converts each nginx rate to two rate limits. One is not enough, because a Fleetgate limit has no
+// separate burst size: its token bucket holds exactly the requests of one period. The first limit enforces the burst
+// over nginx's period. The second enforces the rate over the next longer period, a minute or an hour.
+func readRateLimits(ing *ingress) {
 	a := &ing.access
 	limit := func(requests int, per string) {
-		a.limits = append(a.limits, Map{"requests": min(requests, 10_000_000), "per": per,
+		a.rateLimits = append(a.rateLimits, Map{"requests": min(requests, 10_000_000), "per": per,
 			"by": Map{"type": "Address"}})
 	}
 	for _, rate := range [][3]string{{"limit-rps", "Second", "Minute"}, {"limit-rpm", "Minute", "Hour"}} {
@@ -181,7 +183,7 @@ func readLimits(ing *ingress) {
 			}
 		}
 	}
-	if len(a.limits) == 0 {
+	if len(a.rateLimits) == 0 {
 		return
 	}
 	key := "limit-whitelist"
@@ -191,17 +193,17 @@ func readLimits(ing *ingress) {
 	switch exempt, err := parseRanges(ing.text(key)); {
 	case err != nil:
 		ing.markLost(key, err.Error())
-	case len(exempt) > 0 && addressPattern(exempt) == "":
+	case len(exempt) > 0 && forwardedForPattern(exempt) == "":
 		ing.markLost(key, "only some dozen IPv4 ranges can be exempt. Raise the limits")
 	default:
-		a.exemptPattern = addressPattern(exempt)
+		a.rateLimitExemptPattern = forwardedForPattern(exempt)
 	}
 }
 
-// addressPattern returns a regular expression that matches an X-Forwarded-For header with a single address from the
-// IPv4 ranges. It returns "" if there is no IPv4 range, or if the expression would be too long. For an untrusted
-// client, Envoy replaces the header before routes are matched.
-func addressPattern(all []netip.Prefix) string {
+// forwardedForPattern returns a regular expression that matches an X-Forwarded-For header with a single address from
+// the IPv4 ranges. It returns "" if there is no IPv4 range, or if the expression would be too long. An untrusted client
+// cannot forge a match, because Envoy replaces the client's header before routes are matched.
+func forwardedForPattern(all []netip.Prefix) string {
 	var branches []string
 	for _, prefix := range all {
 		if !prefix.Addr().Is4() {
@@ -237,7 +239,7 @@ func octetPattern(first, count int) string {
 
 // accessForPath returns the access settings for a path. ingress-nginx skips authentication on the paths in
 // no-auth-locations.
-func (ing *ingress) accessForPath(path string) *access {
+func (ing *ingress) accessForPath(path string) *accessSettings {
 	a := &ing.access
 	exempt := ing.inherited.exemptPaths("no-auth-locations")
 	if len(a.authMethods) == 0 ||
@@ -245,14 +247,14 @@ func (ing *ingress) accessForPath(path string) *access {
 		return a
 	}
 	if a.withoutAuth == nil {
-		a.withoutAuth = &access{addresses: a.addresses, limits: a.limits, exemptPattern: a.exemptPattern}
+		a.withoutAuth = &accessSettings{addresses: a.addresses, rateLimits: a.rateLimits, rateLimitExemptPattern: a.rateLimitExemptPattern}
 	}
 	return a.withoutAuth
 }
 
-// policySetsFor returns the AccessPolicies for a location, and writes them to the output on first use. Rules refer to
-// the policies by name, so that a route answers 500 while its policy is missing.
-func (c *conversion) policySetsFor(l *location) []policySet {
+// policySetsFor returns the AccessPolicies for a location, and writes them to the output on first use. Route rules name
+// the policies in filters, so that a rule whose policy is missing answers 500 instead of serving requests unchecked.
+func (c *conversion) policySetsFor(l *location) []conditionalPolicies {
 	ing := l.ingress
 	a := ing.accessForPath(l.originalPath)
 	if a.policySets != nil {
@@ -273,8 +275,8 @@ func (c *conversion) policySetsFor(l *location) []policySet {
 			checks = append(checks, c.addAccessPolicy(ing, "login", Map{"authentication": login}))
 		}
 	}
-	if a.limits != nil && a.exemptPattern == "" {
-		whole["rateLimits"] = a.limits
+	if a.rateLimits != nil && a.rateLimitExemptPattern == "" {
+		whole["rateLimits"] = a.rateLimits
 	}
 	if len(whole) > 0 {
 		checks = slices.Insert(checks, 0, c.addAccessPolicy(ing, "", whole))
@@ -283,10 +285,10 @@ func (c *conversion) policySetsFor(l *location) []policySet {
 	if ing.denyPolicyName != "" {
 		rest = []string{ing.denyPolicyName}
 	}
-	a.policySets = []policySet{{nil, slices.Concat(rest, checks)}}
-	if a.exemptPattern != "" {
-		limits := []string{c.addAccessPolicy(ing, "limits", Map{"rateLimits": a.limits})}
-		a.policySets = []policySet{{headerMatches("X-Forwarded-For", a.exemptPattern), a.policySets[0].policies},
+	a.policySets = []conditionalPolicies{{nil, slices.Concat(rest, checks)}}
+	if a.rateLimitExemptPattern != "" {
+		limits := []string{c.addAccessPolicy(ing, "limits", Map{"rateLimits": a.rateLimits})}
+		a.policySets = []conditionalPolicies{{headerRegexMatch("X-Forwarded-For", a.rateLimitExemptPattern), a.policySets[0].policyNames},
 			{nil, slices.Concat(rest, limits, checks)}}
 	}
 	return a.policySets

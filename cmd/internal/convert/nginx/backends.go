@@ -42,8 +42,8 @@ func (c *conversion) lookupService(namespace string, b *networkingv1.IngressServ
 	return service.Spec, ports[i]
 }
 
-// backendRef returns a reference to a backend, for use in an object that is generated for an Ingress. from is the kind
-// of that object. It returns nil if the backend cannot be converted.
+// backendRef returns a reference to a backend, or nil if the backend cannot be converted. The last argument is the kind
+// of the generated object that will hold the reference, such as HTTPRoute or AccessPolicy.
 func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.IngressServiceBackend,
 	from string) Map {
 	spec, port := c.lookupService(namespace, b)
@@ -80,7 +80,7 @@ func (c *conversion) serviceRef(ing *ingress, namespace, name string, port int, 
 	ref := Map{"name": name, "port": port}
 	if namespace != ing.namespace {
 		ref["namespace"] = namespace
-		c.addGrant(ing.notes, from, ing.namespace, "Service", namespace, name)
+		c.addReferenceGrant(ing.notes, from, ing.namespace, "Service", namespace, name)
 	}
 	return ref
 }
@@ -137,7 +137,7 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 	declared, expressible := true, !ing.isSet("rewrite-target") && !ing.isSet("upstream-vhost") &&
 		!ing.isSet("permanent-redirect") && !ing.isSet("temporal-redirect") && !ing.isSet("app-root")
 	for _, s := range ing.servers {
-		// A GRPCRoute would take precedence over a snippet's replies.
+		// A GRPCRoute would take precedence over the HTTPRoute rules that send a snippet's redirect or direct response.
 		expressible = expressible && !s.hasSnippetReply()
 		for _, l := range s.locationsOf[ing] {
 			if l.backend != nil {
@@ -148,8 +148,8 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 			}
 		}
 	}
-	ing.grpc = !declared && expressible
-	if ing.grpc {
+	ing.usesGRPCRoute = !declared && expressible
+	if ing.usesGRPCRoute {
 		ing.markDifferent("backend-protocol", "a GRPCRoute takes only gRPC calls, by whole names of services "+
 			"and methods")
 	} else if !declared {

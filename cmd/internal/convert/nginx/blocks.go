@@ -10,22 +10,22 @@ import (
 	"strings"
 )
 
-// blocklist holds the values of one header that the ConfigMap blocks on all hosts. The values become rules of the
-// Gateway's AccessPolicy, which also covers routes that are added later.
+// blocklist holds the values of one request header for which the ConfigMap of ingress-nginx refuses requests on all
+// hosts. The values become Deny rules in the Gateway's AccessPolicy, which also covers routes that are added later.
 type blocklist struct {
-	key, header   string
-	values        []string // blocked if the header equals one of them
-	substrings    []string // blocked if the header contains one of them
-	caseSensitive bool     // nginx matches some entry case-sensitively, whereas a Deny rule ignores case
+	configMapKey, header string
+	values               []string // blocked if the header equals one of them
+	substrings           []string // blocked if the header contains one of them
+	caseSensitive        bool     // nginx matches some entry case-sensitively, whereas a Deny rule ignores case
 }
 
-// These limits let both blocklists fit into one AccessPolicy.
+// These limits let the rules for both block-user-agents and block-referers fit into one AccessPolicy.
 const (
-	valuesPerRule = 16
-	rulesPerList  = 15
+	maxValuesPerDenyRule = 16
+	maxRulesPerBlocklist = 15
 )
 
-// literalPattern matches a regular expression that has no operators.
+// literalPattern matches the text of a regular expression that consists only of literal characters.
 const literalPattern = `(?:[^\\.^$|?*+()\[\]{}]|\\[^A-Za-z0-9])+`
 
 var (
@@ -40,18 +40,19 @@ var (
 
 // readBlocklists reads block-user-agents and block-referers.
 func (k *controller) readBlocklists() {
-	for _, b := range []blocklist{{key: "block-user-agents", header: "User-Agent"},
-		{key: "block-referers", header: "Referer"}} {
-		if err := b.read(splitList(k.text(b.key))); err != nil {
-			k.deny(b.key, "ALL hosts of the Gateway get 403, because "+err.Error())
-		} else if len(b.rules()) > 0 {
-			k.markDifferent(b.key, b.describeDifferences())
+	for _, b := range []blocklist{{configMapKey: "block-user-agents", header: "User-Agent"},
+		{configMapKey: "block-referers", header: "Referer"}} {
+		if err := b.read(splitList(k.text(b.configMapKey))); err != nil {
+			k.deny(b.configMapKey, "ALL hosts of the Gateway get 403, because "+err.Error())
+		} else if len(b.denyRules()) > 0 {
+			k.markDifferent(b.configMapKey, b.describeDifferences())
 			k.blocklists = append(k.blocklists, b)
 		}
 	}
 }
 
-// read parses the items as keys of an nginx map block, because ingress-nginx pastes them into one.
+// read adds the items of a ConfigMap value to the blocklist. It parses each item as a key of an nginx map block,
+// because ingress-nginx pastes the items into such a block.
 func (b *blocklist) read(items []string) error {
 	for _, item := range items {
 		parsed, _ := parseDirectives(item + " 1;")
@@ -64,14 +65,15 @@ func (b *blocklist) read(items []string) error {
 				`with \. for a dot and no other operators, or remove it. Then convert again`, item)
 		}
 	}
-	if n := len(b.rules()); n > rulesPerList {
+	if n := len(b.denyRules()); n > maxRulesPerBlocklist {
 		return fmt.Errorf("the list needs %d rules of %d values, and the policy has room for %d. Shorten it", n,
-			valuesPerRule, rulesPerList)
+			maxValuesPerDenyRule, maxRulesPerBlocklist)
 	}
 	return nil
 }
 
-// add adds the values that one key of the nginx map matches. It reports whether a rule can express the key.
+// add adds the header values that one key of an nginx map block matches. It reports whether an AccessPolicy rule can
+// express the key.
 func (b *blocklist) add(key string) bool {
 	list, found := &b.values, []string{strings.TrimPrefix(key, `\`)}
 	if pattern, isExpression := strings.CutPrefix(key, "~"); isExpression {
@@ -81,14 +83,14 @@ func (b *blocklist) add(key string) bool {
 		if found != nil {
 			list = &b.substrings
 		} else {
-			found = []string{wholeValue(pattern)}
+			found = []string{anchoredLiteral(pattern)}
 		}
 	}
 	*list = append(*list, found...)
 	return !slices.ContainsFunc(found, func(v string) bool { return !validRuleValue.MatchString(v) })
 }
 
-// describeDifferences describes how the rules differ from nginx's map.
+// describeDifferences describes how the blocklist's Deny rules behave differently from the check in nginx.
 func (b *blocklist) describeDifferences() string {
 	each := []string{"the preflights of enable-cors are answered before this check"}
 	if b.values != nil {
@@ -111,8 +113,8 @@ func searchedSubstrings(pattern string) (texts []string) {
 	return texts
 }
 
-// wholeValue returns the literal of a regular expression of the form ^LITERAL$, or "" for any other expression.
-func wholeValue(pattern string) string {
+// anchoredLiteral returns the literal of a regular expression of the form ^LITERAL$, or "" for any other expression.
+func anchoredLiteral(pattern string) string {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil || strings.Contains(pattern, "(?") || re.Op != syntax.OpConcat || len(re.Sub) != 3 ||
 		re.Sub[0].Op != syntax.OpBeginText || re.Sub[1].Op != syntax.OpLiteral || re.Sub[2].Op != syntax.OpEndText {
@@ -121,9 +123,9 @@ func wholeValue(pattern string) string {
 	return string(re.Sub[1].Rune)
 }
 
-func (b *blocklist) rules() (rules []Map) {
+func (b *blocklist) denyRules() (rules []Map) {
 	deny := func(field string, all []string) {
-		for values := range slices.Chunk(all, valuesPerRule) {
+		for values := range slices.Chunk(all, maxValuesPerDenyRule) {
 			header := Map{"name": b.header, field: values}
 			rules = append(rules, Map{"action": "Deny", "match": Map{"headers": []Map{header}}})
 		}
@@ -133,10 +135,11 @@ func (b *blocklist) rules() (rules []Map) {
 	return rules
 }
 
-// blockingRules returns the rules of the Gateway's AccessPolicy, or nil if it needs none.
+// blockingRules returns the AccessPolicy rules that enforce the blocklists, followed by a rule that allows all other
+// requests. It returns nil if nothing is blocked.
 func (k *controller) blockingRules() (rules []Map) {
 	for _, b := range k.blocklists {
-		rules = append(rules, b.rules()...)
+		rules = append(rules, b.denyRules()...)
 	}
 	if rules == nil {
 		return nil

@@ -14,13 +14,13 @@ type canary struct {
 	backend *networkingv1.IngressServiceBackend
 }
 
-// maxWeight is the largest weight that a backendRef may have.
-const maxWeight = 1_000_000
+// maxBackendWeight is the largest weight that a backendRef may have.
+const maxBackendWeight = 1_000_000
 
-// canarySplit holds the weights of the main backend and the canary for the requests that match a header.
+// canarySplit holds the weights of the main backend and the canary for the requests that satisfy one header match.
 type canarySplit struct {
-	header       Map // nil matches all other requests
-	main, canary int
+	headerMatch              Map // nil matches the requests that no other split matches
+	mainWeight, canaryWeight int
 }
 
 func (cl *ingressClass) addCanary(ing *ingress) {
@@ -44,10 +44,10 @@ func (cl *ingressClass) addCanary(ing *ingress) {
 func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngressPath) {
 	path, found := cmp.Or(p.Path, "/"), false
 	for _, key := range []locationKey{{path: path}, {path: path + "/"}, {path, true}} {
-		if s == nil || p.Backend.Service == nil || s.byKey[key] == nil || s.byKey[key].originalPath != path {
+		if s == nil || p.Backend.Service == nil || s.locationsByKey[key] == nil || s.locationsByKey[key].originalPath != path {
 			continue
 		}
-		l := s.byKey[key]
+		l := s.locationsByKey[key]
 		found = true
 		if l.canary == nil {
 			l.canary = &canary{ing, p.Backend.Service}
@@ -61,8 +61,8 @@ func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngress
 	}
 }
 
-// propagateCanaries extends each canary to all locations that use the same backend as its main path. ingress-nginx
-// attaches a canary to the Service port, not to the path.
+// propagateCanaries extends each canary to the other locations that have the same main backend as the canary's
+// location. ingress-nginx attaches a canary to the Service port, not to the path.
 func (cl *ingressClass) propagateCanaries() {
 	type upstream struct {
 		namespace string
@@ -86,63 +86,63 @@ func (cl *ingressClass) propagateCanaries() {
 		}
 		l.canary = main.canary
 		if l.ingress != main.ingress {
-			l.canary.ingress.notes.Record(l.ingress.object.String(), verdictBySupport[exact], "the canary also takes "+
+			l.canary.ingress.notes.Record(l.ingress.object.String(), verdictBySupport[supportExact], "the canary also takes "+
 				"requests of this Ingress, as in ingress-nginx, since it has the same backend as "+
 				main.ingress.object.String())
 		}
 	}
 }
 
-func headerIs(name, value string) Map { return Map{"name": name, "value": value} }
+func headerNameValue(name, value string) Map { return Map{"name": name, "value": value} }
 
-func headerMatches(name, pattern string) Map {
+func headerRegexMatch(name, pattern string) Map {
 	return Map{"type": "RegularExpression", "name": name, "value": pattern}
 }
 
-func cookieIs(name, value string) Map {
-	return headerMatches("Cookie", `(.*;\s*)?`+regexp.QuoteMeta(name)+"="+value+"(;.*)?")
+func cookieMatch(name, value string) Map {
+	return headerRegexMatch("Cookie", `(.*;\s*)?`+regexp.QuoteMeta(name)+"="+value+"(;.*)?")
 }
 
-// splits returns the canary's traffic splits in order of precedence. sticky names the cookie that pins a session to one
-// side, or is "".
+// splits returns the canary's traffic splits in order of precedence. The argument is the name of the cookie that pins a
+// session to the canary or to the main backend, or "" if there is no such cookie.
 func (k *canary) splits(sticky string) (out []canarySplit) {
 	ing := k.ingress
 	either := func(match func(name, value string) Map, name string) {
 		out = append(out, canarySplit{match(name, "always"), 0, 1}, canarySplit{match(name, "never"), 1, 0})
 	}
 	if sticky != "" {
-		either(cookieIs, sticky)
+		either(cookieMatch, sticky)
 	}
-	switch header := ing.validText("canary-by-header", headerName); {
+	switch header := ing.validText("canary-by-header", validHeaderName); {
 	case header == "":
-	case ing.validText("canary-by-header-value", headerValue) != "":
-		out = append(out, canarySplit{headerIs(header, ing.text("canary-by-header-value")), 0, 1})
-	case ing.validText("canary-by-header-pattern", headerValue) != "":
+	case ing.validText("canary-by-header-value", validHeaderValue) != "":
+		out = append(out, canarySplit{headerNameValue(header, ing.text("canary-by-header-value")), 0, 1})
+	case ing.validText("canary-by-header-pattern", validHeaderValue) != "":
 		pattern := ing.text("canary-by-header-pattern")
 		if _, err := regexp.Compile(pattern); err != nil {
 			ing.markLost("canary-by-header-pattern", "RE2 cannot read this expression. Write one without lookaheads")
 			break
 		}
-		out = append(out, canarySplit{headerMatches(header, ".*(?:"+pattern+").*"), 0, 1})
+		out = append(out, canarySplit{headerRegexMatch(header, ".*(?:"+pattern+").*"), 0, 1})
 	default:
-		either(headerIs, header)
+		either(headerNameValue, header)
 	}
-	if cookie := ing.validText("canary-by-cookie", cookieName); cookie != "" {
-		either(cookieIs, cookie)
+	if cookie := ing.validText("canary-by-cookie", validCookieName); cookie != "" {
+		either(cookieMatch, cookie)
 	}
 	total := max(100, ing.number("canary-weight-total", 100))
 	weight := min(total, ing.number("canary-weight", 0))
-	if total > maxWeight {
-		weight, total = weight*maxWeight/total, maxWeight
+	if total > maxBackendWeight {
+		weight, total = weight*maxBackendWeight/total, maxBackendWeight
 	}
 	return append(out, canarySplit{nil, total - weight, weight})
 }
 
-// stickyCookie returns the name of the cookie that pins a session to the canary or to the main backend, or "". Without
+// stickyCookieName returns the name of the cookie that pins a session to the canary or to the main backend, or "". Without
 // the cookie, the backend would be chosen anew for each request.
-func (k *canary) stickyCookie(main *ingress) string {
-	if main.traffic.cookie == "" || strings.EqualFold(k.ingress.text("affinity-canary-behavior"), "legacy") {
+func (k *canary) stickyCookieName(main *ingress) string {
+	if main.traffic.sessionCookieName == "" || strings.EqualFold(k.ingress.text("affinity-canary-behavior"), "legacy") {
 		return ""
 	}
-	return main.traffic.cookie + "-canary"
+	return main.traffic.sessionCookieName + "-canary"
 }

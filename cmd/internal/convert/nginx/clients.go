@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-const certificateHeader = "X-Forwarded-Client-Cert"
+const clientCertHeaderName = "X-Forwarded-Client-Cert"
 
 // clientTLS holds a host's requirements for client certificates.
 type clientTLS struct {
-	secret    string // NAMESPACE/NAME of the CA's Secret; "" if no certificate is requested
-	optional  bool
-	subject   string // regular expression for certificateHeader; "" allows any subject
-	errorPage string
+	caSecret     string // NAMESPACE/NAME of the CA's Secret; "" if no certificate is requested
+	optional     bool
+	subjectRegex string // regular expression for clientCertHeaderName; "" allows any subject
+	errorPageURL string
 }
 
 // tlsProfile holds the TLS settings that nginx has per host, but the Gateway API has only per Gateway.
@@ -24,27 +24,28 @@ type tlsProfile struct {
 	ciphers                                string
 }
 
-// readTLSProfile returns the TLS profile of a host, and the Ingress that supplies the first setting in the profile.
+// readTLSProfile returns the TLS profile of a host, and the Ingress that asks for the profile. If several Ingresses
+// contribute, it prefers the one that sets auth-tls-secret, then ssl-ciphers, then proxy-ssl-secret.
 func (s *server) readTLSProfile() (p tlsProfile, from *ingress) {
-	if ing := s.oldestWith("auth-tls-secret"); ing != nil && ing.text("auth-tls-verify-client") != "off" {
+	if ing := s.oldestIngressWith("auth-tls-secret"); ing != nil && ing.text("auth-tls-verify-client") != "off" {
 		s.clientTLS, from = readClientTLS(ing), ing
-		p.caSecret, p.clientCertOptional = s.clientTLS.secret, s.clientTLS.optional || s.clientTLS.errorPage != ""
+		p.caSecret, p.clientCertOptional = s.clientTLS.caSecret, s.clientTLS.optional || s.clientTLS.errorPageURL != ""
 		p.forwardsClientCert = ing.boolean("auth-tls-pass-certificate-to-upstream", false)
-	} else if ing := s.oldestWith("auth-tls-match-cn"); ing != nil {
+	} else if ing := s.oldestIngressWith("auth-tls-match-cn"); ing != nil {
 		ing.deny("auth-tls-match-cn", "no certificate is requested that it could match. Set auth-tls-secret")
 	}
-	if ing := s.oldestWith("auth-tls-verify-depth"); ing != nil && s.clientTLS.secret == "" {
+	if ing := s.oldestIngressWith("auth-tls-verify-depth"); ing != nil && s.clientTLS.caSecret == "" {
 		ing.markNoEffect("auth-tls-verify-depth", "no certificate is requested")
 	} else if ing != nil && ing.number("auth-tls-verify-depth", 1) == 0 {
 		ing.deny("auth-tls-verify-depth", "the depth of a chain cannot be limited. Trust only what may sign by itself")
 	}
-	if ing := s.oldestWith("ssl-ciphers"); ing != nil {
+	if ing := s.oldestIngressWith("ssl-ciphers"); ing != nil {
 		p.ciphers = strings.Join(cipherSuites(ing.settings), ":")
 		if p.ciphers != "" {
 			from = cmp.Or(from, ing)
 		}
 	}
-	if ing := s.oldestWith("proxy-ssl-secret"); ing != nil &&
+	if ing := s.oldestIngressWith("proxy-ssl-secret"); ing != nil &&
 		slices.ContainsFunc(s.ingresses, (*ingress).usesBackendTLS) {
 		p.backendCertificate, from = ing.secretRef("proxy-ssl-secret"), cmp.Or(from, ing)
 	}
@@ -57,28 +58,28 @@ func (ing *ingress) secretRef(key string) string {
 }
 
 func readClientTLS(ing *ingress) clientTLS {
-	out := clientTLS{secret: ing.secretRef("auth-tls-secret")}
+	out := clientTLS{caSecret: ing.secretRef("auth-tls-secret")}
 	mode := ing.text("auth-tls-verify-client")
 	out.optional = strings.HasPrefix(mode, "optional")
 	if mode == "optional_no_ca" {
 		ing.deny("auth-tls-verify-client", "the backend checks certificates, but gets only trusted ones, and in "+
-			certificateHeader+". Add their authorities, and let it read that header")
+			clientCertHeaderName+". Add their authorities, and let it read that header")
 	}
 	if !out.optional {
-		out.errorPage = ing.validText("auth-tls-error-page", literalValue)
+		out.errorPageURL = ing.validText("auth-tls-error-page", validLiteralValue)
 	}
 	if pattern := ing.text("auth-tls-match-cn"); pattern != "" {
-		out.subject = subjectPattern(pattern)
-		if out.subject == "" {
+		out.subjectRegex = subjectPattern(pattern)
+		if out.subjectRegex == "" {
 			ing.deny("auth-tls-match-cn", "RE2 cannot read it, or it has an anchor inside. Write a match on "+
-				certificateHeader)
+				clientCertHeaderName)
 		}
 	}
 	return out
 }
 
 // subjectPattern converts a PCRE pattern for a certificate's subject to a regular expression for the whole
-// certificateHeader. It returns "" if the pattern cannot be converted. Subject is the last field of the header.
+// X-Forwarded-Client-Cert header, in which Subject is the last field. It returns "" if the pattern cannot be converted.
 func subjectPattern(pattern string) string {
 	before, after := ".*", ".*"
 	if rest, ok := strings.CutPrefix(pattern, "^"); ok {
@@ -89,20 +90,21 @@ func subjectPattern(pattern string) string {
 	}
 	anchored := before == "" || after == ""
 	if _, err := regexp.Compile(pattern); err != nil || anchored && len(splitAlternatives(pattern)) > 1 ||
-		!headerValue.MatchString(pattern) || strings.ContainsAny(strings.ReplaceAll(pattern, "[^", "["), "^$") {
+		!validHeaderValue.MatchString(pattern) || strings.ContainsAny(strings.ReplaceAll(pattern, "[^", "["), "^$") {
 		return ""
 	}
 	return `Hash=\w+;(Cert="[^"]*";)?Subject="` + before + "(?:" + pattern + ")" + after + `"`
 }
 
-// certificateCheck returns the header match that requests must satisfy, or nil. It also returns the filters that answer
-// the other requests: wrongSubject if they have a certificate, and noCertificate for the rest.
+// certificateCheck returns the match on X-Forwarded-Client-Cert that a request must satisfy, or nil. It also returns
+// the filters that answer requests which fail the match: wrongSubject for requests with a certificate, and
+// noCertificate for all that remain.
 func (t clientTLS) certificateCheck() (header Map, wrongSubject, noCertificate []filter) {
-	if t.errorPage != "" {
-		header, noCertificate = headerMatches(certificateHeader, ".+"), fixedRedirect(t.errorPage, 302)
+	if t.errorPageURL != "" {
+		header, noCertificate = headerRegexMatch(clientCertHeaderName, ".+"), fixedRedirect(t.errorPageURL, 302)
 	}
-	if t.subject != "" {
-		header, wrongSubject = headerMatches(certificateHeader, t.subject), []filter{directResponse("forbidden", 403)}
+	if t.subjectRegex != "" {
+		header, wrongSubject = headerRegexMatch(clientCertHeaderName, t.subjectRegex), []filter{directResponse("forbidden", 403)}
 		if noCertificate == nil {
 			return header, nil, wrongSubject
 		}
@@ -110,7 +112,7 @@ func (t clientTLS) certificateCheck() (header Map, wrongSubject, noCertificate [
 	return header, wrongSubject, noCertificate
 }
 
-var envoySuites = strings.Fields(`ECDHE-ECDSA-AES128-GCM-SHA256 ECDHE-RSA-AES128-GCM-SHA256
+var envoyCipherSuites = strings.Fields(`ECDHE-ECDSA-AES128-GCM-SHA256 ECDHE-RSA-AES128-GCM-SHA256
 	ECDHE-ECDSA-AES256-GCM-SHA384 ECDHE-RSA-AES256-GCM-SHA384 ECDHE-ECDSA-CHACHA20-POLY1305 ECDHE-RSA-CHACHA20-POLY1305
 	ECDHE-ECDSA-AES128-SHA ECDHE-RSA-AES128-SHA ECDHE-ECDSA-AES256-SHA ECDHE-RSA-AES256-SHA AES128-GCM-SHA256
 	AES256-GCM-SHA384 AES128-SHA AES256-SHA`)
@@ -118,7 +120,7 @@ var envoySuites = strings.Fields(`ECDHE-ECDSA-AES128-GCM-SHA256 ECDHE-RSA-AES128
 // cipherSuites returns the suites in ssl-ciphers that Envoy supports.
 func cipherSuites(s *settings) []string {
 	suites := slices.DeleteFunc(splitList(strings.ReplaceAll(s.text("ssl-ciphers"), ":", ",")), func(name string) bool {
-		return !slices.Contains(envoySuites, name)
+		return !slices.Contains(envoyCipherSuites, name)
 	})
 	if len(suites) == 0 && s.isSet("ssl-ciphers") {
 		s.markLost("ssl-ciphers", "it names no suite of Envoy, so the six with ECDHE and AEAD apply. List "+

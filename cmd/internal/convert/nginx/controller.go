@@ -20,7 +20,7 @@ type controller struct {
 	hasConfigMap                                bool // the input contains the controller's ConfigMap
 	balancer                                    *loadBalancer
 	defaultCertificate                          string // NAMESPACE/NAME of the Secret; "" if unknown
-	request, response                           headerEdits
+	requestHeaderEdits, responseHeaderEdits     headerEdits
 	httpSnippet, serverSnippet, locationSnippet snippet
 	streams                                     []*stream
 	defaultService                              *defaultService // nil if there is none
@@ -30,7 +30,7 @@ type controller struct {
 // readController reads the ConfigMap, the flags and the Service of ingress-nginx.
 func (c *conversion) readController(pods workload, served []*ingress) (*controller, error) {
 	k := &controller{settings: newSettings(c.out.NotesForSubject("ingress-nginx")), workload: pods}
-	configMap, err := c.findConfigMap(k.args["configmap"])
+	configMap, err := c.findConfigMap(k.flags["configmap"])
 	if err != nil {
 		return nil, err
 	}
@@ -48,14 +48,14 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	if doubt := cmp.Or(configMap.Uncertainty, pods.Uncertainty); doubt != "" {
 		k.deny("the manifest", doubt)
 	}
-	k.defaultCertificate = cmp.Or(c.DefaultCertificate, k.args["default-ssl-certificate"])
-	k.denyByTable(lookupKey)
+	k.defaultCertificate = cmp.Or(c.DefaultCertificate, k.flags["default-ssl-certificate"])
+	k.denyByTable(lookupConfigMapKey)
 	c.readStreams(k)
 	c.readDefaultService(k)
-	c.readHeaders(k)
+	c.readGlobalHeaderEdits(k)
 	readSnippet(k.settings, "main-snippet", inMain)
 	k.httpSnippet = readSnippet(k.settings, "http-snippet", inHTTP)
-	k.response = append(k.response, k.httpSnippet.response...)
+	k.responseHeaderEdits = append(k.responseHeaderEdits, k.httpSnippet.responseHeaderEdits...)
 	k.serverSnippet = readSnippet(k.settings, "server-snippet", inServer)
 	k.locationSnippet = readSnippet(k.settings, "location-snippet", inLocation)
 	if k.serverSnippet.localReply != nil || k.serverSnippet.locations != nil {
@@ -67,8 +67,9 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	return k, nil
 }
 
-// findConfigMap returns the ConfigMap that the user or the controller's flag names. If neither names one, it looks for
-// a ConfigMap with the Helm chart's labels or name. It returns a zero object if there is none.
+// findConfigMap returns the ConfigMap of ingress-nginx. It prefers the name that the user gave to the converter, and
+// then the argument, which is the controller's own --configmap flag. If both are empty, it looks for a ConfigMap with
+// the Helm chart's labels or name. It returns a zero object if there is none.
 func (c *conversion) findConfigMap(named string) (convert.Object, error) {
 	if c.ConfigMap.Name != "" {
 		named = c.ConfigMap.String()
@@ -104,7 +105,9 @@ func (k *controller) usesProxyProtocol() bool { return k.boolean("use-proxy-prot
 // the PROXY protocol, both nginx and Envoy infer HTTPS from port 443.
 func (k *controller) canInferHTTPS() bool { return k.isBehindProxy() || k.usesProxyProtocol() }
 
-// mayLoseClientIP reports whether nginx may see client addresses that Envoy will not see.
+// mayLoseClientIP reports whether Envoy may see a node's address where nginx sees the client's. That is possible if the
+// input does not show how ingress-nginx is exposed, and neither a header nor the PROXY protocol carries the client's
+// address.
 func (k *controller) mayLoseClientIP() bool {
 	return k.balancer.notes == nil && !k.usesProxyProtocol() && !k.trustsForwardedIP()
 }
@@ -117,13 +120,13 @@ func (k *controller) trustsForwardedIP() bool {
 	return k.isBehindProxy() || realIP
 }
 
-// usesOtherAddressHeader reports whether nginx reads the client's address from a header other than X-Forwarded-For.
-func (k *controller) usesOtherAddressHeader() bool {
-	return k.readsAddressHeader() && !keysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey])
+// usesCustomClientIPHeader reports whether nginx reads the client's address from a header other than X-Forwarded-For.
+func (k *controller) usesCustomClientIPHeader() bool {
+	return k.readsClientIPFromHeader() && !configMapKeysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey])
 }
 
-// readsAddressHeader reports whether nginx takes the client's address from any header.
-func (k *controller) readsAddressHeader() bool {
+// readsClientIPFromHeader reports whether nginx takes the client's address from any header.
+func (k *controller) readsClientIPFromHeader() bool {
 	return k.isBehindProxy() || k.trustsForwardedIP() && !k.usesProxyProtocol()
 }
 
@@ -210,15 +213,15 @@ func (k *controller) tlsSettings() Map {
 	return tls
 }
 
-func (k *controller) reportKeys() {
-	if !k.readsAddressHeader() && !keysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey]) {
+func (k *controller) reportConfigMapKeys() {
+	if !k.readsClientIPFromHeader() && !configMapKeysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey]) {
 		k.markDifferent(addressHeaderKey, "nginx takes no address from this header here. Backends still get the "+
 			"header, but no copy in X-Original-Forwarded-For")
 	}
-	k.reportByTable(lookupKey, restrictingKeys, "no Ingress uses it, or another setting switches it off")
+	k.reportByTable(lookupConfigMapKey, restrictingKeys, "no Ingress uses it, or another setting switches it off")
 	for _, d := range implicitDefaults {
 		switch field := "default: " + d.names; {
-		case d.support == exact:
+		case d.support == supportExact:
 			k.notes.Record(field, convert.Exact, d.note)
 		case d.names != "load balancer":
 			k.notes.DifferentDefault(field, d.note)
@@ -228,15 +231,15 @@ func (k *controller) reportKeys() {
 	}
 }
 
-var keysByName = indexByName(configMapKeys)
+var configMapKeysByName = indexByName(configMapKeys)
 
 // restrictingKeys lists the ConfigMap keys that restrict access. A misspelling of one of these keys gets a warning.
 var restrictingKeys = []string{"whitelist-source-range", "denylist-source-range", "block-cidrs", "block-user-agents",
 	"block-referers", "global-auth-url", "enable-modsecurity"}
 
-// lookupKey finds the table entry for a ConfigMap key, first by name and then by pattern.
-func lookupKey(key string) (tableEntry, bool) {
-	if e, known := keysByName[key]; known {
+// lookupConfigMapKey finds the table entry for a ConfigMap key, first by name and then by pattern.
+func lookupConfigMapKey(key string) (supportEntry, bool) {
+	if e, known := configMapKeysByName[key]; known {
 		return e, true
 	}
 	for _, e := range configMapKeys {
@@ -246,5 +249,5 @@ func lookupKey(key string) (tableEntry, bool) {
 			}
 		}
 	}
-	return tableEntry{}, false
+	return supportEntry{}, false
 }

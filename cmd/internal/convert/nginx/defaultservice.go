@@ -21,7 +21,7 @@ const defaultServiceFlag = "--default-backend-service"
 
 // readDefaultService resolves --default-backend-service to the Service's first port, which ingress-nginx uses.
 func (c *conversion) readDefaultService(k *controller) {
-	namespace, name := splitRef(k.args[defaultServiceFlag[2:]], "")
+	namespace, name := splitRef(k.flags[defaultServiceFlag[2:]], "")
 	backend := networkingv1.IngressServiceBackend{Name: name}
 	switch spec, _ := c.lookupService(namespace, &backend); {
 	case name == "", k.reportIfUnwatched(namespace, k.notes, defaultServiceFlag):
@@ -41,15 +41,15 @@ func (c *conversion) readDefaultService(k *controller) {
 func (s *server) addDefaultService() {
 	ing, root := s.ingresses[0], locationKey{path: "/"}
 	to := ing.controller.defaultService
-	if to == nil || s.host == "" || s.byKey[root] != nil {
+	if to == nil || s.host == "" || s.locationsByKey[root] != nil {
 		return
 	}
-	if s.oldestWith("ssl-passthrough") != nil || !slices.Contains([]string{"", "HTTP"}, ing.backendProtocol()) {
+	if s.oldestIngressWith("ssl-passthrough") != nil || !slices.Contains([]string{"", "HTTP"}, ing.backendProtocol()) {
 		ing.notes.Different("host "+s.host, "its other paths get 404, and do not reach "+defaultServiceFlag)
 		return
 	}
 	s.addLocation(&location{locationKey: root, ingress: ing, originalPath: "/", isFallback: true, backend: &to.backend,
-		namespace: to.namespace}, false)
+		backendNamespace: to.namespace}, false)
 }
 
 // writeDefaultRoute adds the route for the hosts that no Ingress names.
@@ -66,12 +66,12 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 	}
 	from := &ingress{namespace: to.namespace}
 	parents := g.httpParentRefs(from)
-	if g.listeners[""] != nil {
+	if g.tlsListeners[""] != nil {
 		parents = append(parents, g.parentRef("https", from))
 	}
 	rule := Map{"backendRefs": []Map{{"name": to.backend.Name, "port": to.backend.Port.Number}}}
-	request := slices.Concat(k.locationSnippet.inputEdits, k.request, k.locationSnippet.request)
-	response := k.response.withInnerBlock(k.serverSnippet.response).withInnerBlock(k.locationSnippet.response)
+	request := slices.Concat(k.locationSnippet.inputHeaderEdits, k.requestHeaderEdits, k.locationSnippet.requestHeaderEdits)
+	response := k.responseHeaderEdits.withInnerBlock(k.serverSnippet.responseHeaderEdits).withInnerBlock(k.locationSnippet.responseHeaderEdits)
 	for _, f := range slices.Concat(request.filters("Request"), response.filters("Response")) {
 		known, _ := rule["filters"].([]Map)
 		rule["filters"] = append(known, f.standard)
@@ -80,15 +80,16 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 		Map{"parentRefs": parents, "rules": []Map{rule}})
 }
 
-// servesAllHosts reports whether the Ingress contributes to the catch-all server, and that server has the path "/".
+// servesAllHosts reports whether the Ingress is part of nginx's server for unmatched hosts, and some Ingress gives that
+// server the path "/".
 func (ing *ingress) servesAllHosts() bool {
 	return slices.ContainsFunc(ing.servers, func(s *server) bool {
-		return s.host == "" && s.byKey[locationKey{path: "/"}] != nil
+		return s.host == "" && s.locationsByKey[locationKey{path: "/"}] != nil
 	})
 }
 
-// isDefaultService reports whether b is the backend of --default-backend-service. Ingress annotations do not configure
-// that backend.
+// isDefaultService reports whether a backend is the one from --default-backend-service. Ingress annotations do not
+// configure that backend.
 func (k *controller) isDefaultService(b *networkingv1.IngressServiceBackend) bool {
 	return k.defaultService != nil && b == &k.defaultService.backend
 }

@@ -16,9 +16,9 @@ type directive struct {
 // String returns the name and the arguments, without quotes.
 func (d directive) String() string { return d.name + " " + strings.Join(d.args, " ") }
 
-// nextToken matches the next token as nginx's ngx_conf_read_token reads it: a comment, one of the characters ;{}, a
+// nextTokenRegexp matches the next token as nginx's ngx_conf_read_token reads it: a comment, one of the characters ;{}, a
 // quoted word, or an unquoted word. A quote, a # or a closing brace is special only at the start of a word.
-var nextToken = regexp.MustCompile(`(?s)^[ \t\r\n]*(?:(#[^\n]*)|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|` +
+var nextTokenRegexp = regexp.MustCompile(`(?s)^[ \t\r\n]*(?:(#[^\n]*)|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|` +
 	`((?:\$\{|\\.|[^ \t\r\n;{"'\\])(?:\$\{|\\.|[^ \t\r\n;{\\])*))`)
 
 var unescaper = strings.NewReplacer(`\"`, `"`, `\'`, `'`, `\\`, `\`, `\t`, "\t", `\r`, "\r", `\n`, "\n")
@@ -32,7 +32,7 @@ func parseDirectives(text string) ([]directive, error) {
 	var words []string
 	into := &top
 	for strings.Trim(text, " \t\r\n") != "" {
-		m := nextToken.FindStringSubmatch(text)
+		m := nextTokenRegexp.FindStringSubmatch(text)
 		if m == nil {
 			return nil, errSyntax
 		}
@@ -63,7 +63,7 @@ func parseDirectives(text string) ([]directive, error) {
 // unsupportedError returns the error for a directive that cannot be converted. The message omits the arguments, because
 // they may contain passwords.
 func unsupportedError(name string) error {
-	if !headerName.MatchString(name) {
+	if !validHeaderName.MatchString(name) {
 		return errSyntax
 	}
 	return errors.New("its directive `" + name + "` cannot be converted as it is written")

@@ -44,9 +44,9 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 	return Map{"forward": forward}
 }
 
-// defaultAuthHeader matches the directives that set a header which Fleetgate sends to every authorization server
+// redundantAuthHeaderDirective matches the directives that set a header which Fleetgate sends to every authorization server
 // anyway.
-var defaultAuthHeader = regexp.MustCompile(`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
+var redundantAuthHeaderDirective = regexp.MustCompile(`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
 	`X-(Forwarded|Original)-Method \$request_method|X-Forwarded-Proto \$scheme|X-Forwarded-Uri \$request_uri|` +
 	`X-Original-URL \$scheme://\$(http_)?host\$request_uri|X-(Forwarded-For|Real-IP) \$remote_addr)$`)
 
@@ -55,14 +55,14 @@ var defaultAuthHeader = regexp.MustCompile(`(?i)^proxy_set_header (X-Forwarded-H
 func checkAuthSnippet(text string) error {
 	all, err := parseDirectives(text)
 	for _, d := range all {
-		if d.block != nil || !defaultAuthHeader.MatchString(d.String()) {
+		if d.block != nil || !redundantAuthHeaderDirective.MatchString(d.String()) {
 			return unsupportedError(d.name)
 		}
 	}
 	return err
 }
 
-var requestURI = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
+var validRequestURI = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
 
 // authServer returns the backend and the path of an auth-url.
 func (c *conversion) authServer(ing *ingress, address string) (server Map, path string, err error) {
@@ -70,7 +70,7 @@ func (c *conversion) authServer(ing *ingress, address string) (server Map, path 
 	switch {
 	case err != nil || u.User != nil:
 		return nil, "", errors.New("it is no URL, or has a password. Write the forward authentication yourself")
-	case !requestURI.MatchString(u.RequestURI()):
+	case !validRequestURI.MatchString(u.RequestURI()):
 		return nil, "", errors.New("its path has variables. Let the server read X-Original-URL")
 	case isHostVariable(u.Hostname()):
 		server, err = c.serviceForPath(ing, u.Path)
@@ -80,8 +80,9 @@ func (c *conversion) authServer(ing *ingress, address string) (server Map, path 
 	return server, u.RequestURI(), err
 }
 
-// serviceForPath returns the Service that serves a path on all hosts of an Ingress. When auth-url names the request's
-// own host, nginx reaches that Service by sending a request to itself.
+// serviceForPath returns a reference to the Service that serves a path on all hosts of an Ingress. It is used when
+// auth-url names the request's own host. nginx then sends the authorization request to itself, whereas Envoy must send
+// it directly to that Service.
 func (c *conversion) serviceForPath(ing *ingress, path string) (Map, error) {
 	var refs []Map
 	for _, s := range ing.servers {
@@ -106,24 +107,25 @@ func (c *conversion) serviceForPath(ing *ingress, path string) (Map, error) {
 // findLocation returns the location that serves a path. It returns nil if there is none, or if the result depends on a
 // regular expression.
 func (s *server) findLocation(path string) *location {
-	if l := s.byKey[locationKey{path, true}]; l != nil {
+	if l := s.locationsByKey[locationKey{path, true}]; l != nil {
 		return l
 	}
 	for end := len(path); end > 1; end-- {
-		if l := s.byKey[locationKey{path: path[:end]}]; l != nil {
+		if l := s.locationsByKey[locationKey{path: path[:end]}]; l != nil {
 			return l
 		}
 	}
 	if s.usesRegex {
 		return nil
 	}
-	return s.byKey[locationKey{path: "/"}]
+	return s.locationsByKey[locationKey{path: "/"}]
 }
 
-var signInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=:@?%]*$`)
+var validSignInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=:@?%]*$`)
 
-// readSignIn converts the URL of a sign-in page. A query parameter that contains the request's URI becomes the return
-// parameter. Parameters with other variables are dropped.
+// readSignIn converts the URL of a sign-in page to the signIn field of forward authentication. A query parameter whose
+// value refers to the request's URI becomes the returnParameter, which tells the page where to send the user back.
+// Parameters with other nginx variables are dropped.
 func readSignIn(address, parameter string) (_ Map, ok bool) {
 	page, query, _ := strings.Cut(address, "?")
 	if _, rest, absolute := strings.Cut(page, "://"); absolute {
@@ -144,7 +146,7 @@ func readSignIn(address, parameter string) (_ Map, ok bool) {
 	if parameter != "rd" {
 		signIn["returnParameter"] = parameter
 	}
-	return signIn, signInURL.MatchString(signIn["url"].(string))
+	return signIn, validSignInURL.MatchString(signIn["url"].(string))
 }
 
 // addAuthKeepalive sets the timeout for idle connections to the authorization server. The first Ingress that sets

@@ -28,7 +28,7 @@ func (k *controller) accessSpec() Map {
 	blocked, err := parseRanges(k.text("block-cidrs"))
 	if err != nil {
 		k.deny("block-cidrs", err.Error())
-	} else if len(blocked) > 0 && k.usesOtherAddressHeader() {
+	} else if len(blocked) > 0 && k.usesCustomClientIPHeader() {
 		k.deny("block-cidrs", onlyForwardedForNote)
 	}
 	for field, list := range map[string][]netip.Prefix{"deny": blocked, "allow": k.balancer.sourceRanges} {
@@ -42,8 +42,8 @@ func (k *controller) accessSpec() Map {
 	return spec
 }
 
-// denyGateway replaces the Gateway's AccessPolicy with a policy that denies all requests, and reports the checks that
-// the user must restore.
+// denyGateway writes an AccessPolicy that denies all requests, in place of the Gateway's usual one. It reports the
+// checks of the usual policy, such as block-cidrs, because the user must add them when lifting the denial.
 func (c *conversion) denyGateway(g *gateway, target Map) {
 	const replaced = "the Gateway's AccessPolicy denies all addresses. "
 	k := c.controller
@@ -51,7 +51,7 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 		k.markLost("block-cidrs", replaced+"When you replace its spec, put these ranges into addresses.deny")
 	}
 	for _, b := range k.blocklists {
-		k.markLost(b.key, replaced+"Give it rules that deny these values")
+		k.markLost(b.configMapKey, replaced+"Give it rules that deny these values")
 	}
 	if len(k.balancer.sourceRanges) > 0 {
 		k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", replaced+"Allow only these in it")

@@ -11,14 +11,14 @@ import (
 // gateway is a Gateway in the output.
 type gateway struct {
 	tlsProfile
-	namespace, name string
-	listeners       map[string]*listener // listeners on port 443, by hostname
-	ingresses       []*ingress           // may contain duplicates
-	tlsOffloaded    bool                 // the load balancer terminates TLS, so port 443 receives plain HTTP
-	redirectsHTTP   bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
-	streams         []*stream
-	annotations     map[string]string
-	mixedDNSTargets bool // the Ingresses have different targets for external-dns
+	namespace, name    string
+	tlsListeners       map[string]*listener // listeners on port 443, by hostname
+	ingresses          []*ingress           // may contain duplicates
+	tlsOffloaded       bool                 // the load balancer terminates TLS, so port 443 receives plain HTTP
+	redirectsHTTP      bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
+	streams            []*stream
+	annotations        map[string]string
+	hasMixedDNSTargets bool // the Ingresses have different targets for external-dns
 }
 
 // listener is a listener on port 443, or a listener for a single host on port 80.
@@ -26,12 +26,12 @@ type listener struct {
 	hostname string
 	// owner is the Ingress whose ListenerSet contains the listener. It is nil for the Gateway's own listener, which
 	// uses the default certificate.
-	owner       *ingress
-	gateway     *gateway
-	isHTTP      bool   // the listener is on port 80
-	secret      string // name of the certificate's Secret; "" for passthrough and on port 80
-	listenerSet string // name of the ListenerSet
-	namespaces  map[string]bool
+	owner           *ingress
+	gateway         *gateway
+	isHTTP          bool   // the listener is on port 80
+	secretName      string // name of the certificate's Secret; "" for passthrough and on port 80
+	listenerSetName string // name of the ListenerSet
+	routeNamespaces map[string]bool
 }
 
 // assignGateways assigns a Gateway and an HTTPS listener to each server.
@@ -69,11 +69,11 @@ func (c *conversion) assignGateways(cl *ingressClass) {
 	}
 }
 
-// newGateway adds the Gateway for a TLS profile. owners are the Ingresses that ask for the profile. If they span
-// several namespaces, the Gateway goes into the main Gateway's namespace, so that removing one application does not
-// take the other applications down.
+// newGateway adds the Gateway for a TLS profile. The owners are the Ingresses that ask for the profile. If they share a
+// namespace, the Gateway goes there. Otherwise it goes into the main Gateway's namespace, so that deleting the
+// namespace of one application does not take the others down.
 func (c *conversion) newGateway(cl *ingressClass, p tlsProfile, owners []*ingress) *gateway {
-	g := &gateway{tlsProfile: p, namespace: c.Gateway.Namespace, listeners: map[string]*listener{},
+	g := &gateway{tlsProfile: p, namespace: c.Gateway.Namespace, tlsListeners: map[string]*listener{},
 		tlsOffloaded: c.controller.balancer.tlsOffloaded, redirectsHTTP: c.controller.balancer.redirectsHTTP()}
 	parts := []string{c.Gateway.Name}
 	switch {
@@ -87,15 +87,15 @@ func (c *conversion) newGateway(cl *ingressClass, p tlsProfile, owners []*ingres
 	}
 	g.name = c.uniqueName("Gateway", g.namespace, parts...)
 	if c.controller.defaultCertificate != "" && !g.tlsOffloaded {
-		g.listeners[""] = &listener{gateway: g}
+		g.tlsListeners[""] = &listener{gateway: g}
 	}
 	c.gateways = append(c.gateways, g)
 	return g
 }
 
 func (c *conversion) readPassthrough(s *server) {
-	ing := s.oldestWith("ssl-passthrough")
-	switch root := s.byKey[locationKey{path: "/"}]; {
+	ing := s.oldestIngressWith("ssl-passthrough")
+	switch root := s.locationsByKey[locationKey{path: "/"}]; {
 	case ing == nil || s.onlyRedirects || !ing.boolean("ssl-passthrough", false):
 	case s.gateway.tlsOffloaded:
 		ing.markNoEffect("ssl-passthrough", "the load balancer ends TLS")
@@ -104,7 +104,7 @@ func (c *conversion) readPassthrough(s *server) {
 	case root == nil || root.backend == nil || s.host == "":
 		ing.markNoEffect("ssl-passthrough", "ingress-nginx passes through only a host that has the path /")
 	default:
-		s.passthrough = root.ingress
+		s.passthroughIngress = root.ingress
 		s.gateway.addListener(s.host, root.ingress, "")
 		if !c.controller.exists() {
 			ing.markDifferent("ssl-passthrough", "it is assumed that ingress-nginx runs with "+
@@ -115,14 +115,14 @@ func (c *conversion) readPassthrough(s *server) {
 
 // addListener adds a listener on port 443, unless an older Ingress already has a listener for the hostname.
 func (g *gateway) addListener(hostname string, ing *ingress, secret string) {
-	first := g.listeners[hostname]
+	first := g.tlsListeners[hostname]
 	switch {
 	case g.tlsOffloaded:
 	case first == nil:
-		l := &listener{hostname: hostname, owner: ing, gateway: g, secret: secret,
-			namespaces: map[string]bool{ing.namespace: true}}
-		g.listeners[hostname], ing.listeners = l, append(ing.listeners, l)
-	case first.secret != "" && (first.owner.namespace != ing.namespace || first.secret != secret):
+		l := &listener{hostname: hostname, owner: ing, gateway: g, secretName: secret,
+			routeNamespaces: map[string]bool{ing.namespace: true}}
+		g.tlsListeners[hostname], ing.tlsListeners = l, append(ing.tlsListeners, l)
+	case first.secretName != "" && (first.owner.namespace != ing.namespace || first.secretName != secret):
 		ing.notes.Different("spec.tls "+hostname, "the certificate comes from "+first.owner.object.String())
 	}
 }
@@ -158,14 +158,14 @@ func (c *conversion) addUnlistedTLSHost(s *server) {
 	s.coveredByTLS = i >= 0 && s.host != ""
 	if !s.coveredByTLS {
 		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
-			return ing.boolean("force-ssl-redirect", false) && !c.controller.isBehindProxy() || s.clientTLS.secret != ""
+			return ing.boolean("force-ssl-redirect", false) && !c.controller.isBehindProxy() || s.clientTLS.caSecret != ""
 		})
 	}
 	if l := s.gateway.listenerFor(s.host); i < 0 || s.gateway.tlsOffloaded || l != nil && l.owner != nil {
 		return
 	}
 	ing := s.ingresses[i]
-	switch secret := ing.certificateFor(s.host); {
+	switch secret := ing.secretForUnlistedHost(s.host); {
 	case secret != "" && s.coveredByTLS:
 		s.gateway.addListener(s.host, ing, secret)
 		ing.notes.Different("spec.tls", "it does not list "+s.host+", which gets the certificate "+secret)
@@ -173,15 +173,15 @@ func (c *conversion) addUnlistedTLSHost(s *server) {
 	case s.primary != s:
 		s.coveredByTLS = false
 	default:
-		s.gateway.listeners[""] = &listener{gateway: s.gateway}
+		s.gateway.tlsListeners[""] = &listener{gateway: s.gateway}
 		ing.markLost("spec.tls", "a host has the default certificate of ingress-nginx. Name it with "+
 			"--default-certificate")
 	}
 }
 
-// certificateFor returns the name of a Secret that may hold a certificate for a host that spec.tls does not list, or
-// "".
-func (ing *ingress) certificateFor(host string) (secret string) {
+// secretForUnlistedHost returns the name of a Secret in spec.tls whose certificate may also cover the host. It returns
+// "" if there is none, or if spec.tls lists the host.
+func (ing *ingress) secretForUnlistedHost(host string) (secret string) {
 	for _, entry := range ing.spec.TLS {
 		if slices.Contains(entry.Hosts, host) {
 			return ""
@@ -196,7 +196,7 @@ func (ing *ingress) certificateFor(host string) (secret string) {
 // listenerFor returns the listener that handles a TLS handshake for a host, or nil.
 func (g *gateway) listenerFor(host string) *listener {
 	for _, hostname := range coveringHostnames(host) {
-		if l := g.listeners[hostname]; l != nil {
+		if l := g.tlsListeners[hostname]; l != nil {
 			return l
 		}
 	}
@@ -205,13 +205,13 @@ func (g *gateway) listenerFor(host string) *listener {
 
 func (s *server) attachToListener() {
 	l := s.gateway.listenerFor(s.host)
-	if l == nil || l.owner != nil && l.secret == "" && s.passthrough == nil {
+	if l == nil || l.owner != nil && l.secretName == "" && s.passthroughIngress == nil {
 		return
 	}
-	s.https = l
+	s.httpsListener = l
 	if l.owner != nil {
 		for _, ing := range s.ingresses {
-			l.namespaces[ing.namespace] = true
+			l.routeNamespaces[ing.namespace] = true
 		}
 	}
 }
@@ -245,7 +245,7 @@ func (l *listener) parentRef(from *ingress) Map {
 	if l.owner == nil {
 		return l.gateway.parentRef("https", from)
 	}
-	ref := objectRef(l.owner.namespace, l.listenerSet, from)
+	ref := objectRef(l.owner.namespace, l.listenerSetName, from)
 	ref["kind"] = "ListenerSet"
 	return ref
 }
@@ -256,7 +256,7 @@ func (g *gateway) countOwnListeners() int {
 	if g.tlsOffloaded {
 		count++
 	}
-	if g.listeners[""] != nil {
+	if g.tlsListeners[""] != nil {
 		count++
 	}
 	return count
@@ -272,7 +272,7 @@ func (c *conversion) writeGateway(g *gateway) {
 	notes, fromAll := c.controller.notes, Map{"namespaces": Map{"from": "All"}}
 	secret := func(ref string) Map {
 		namespace, name := splitRef(ref, g.namespace)
-		c.addGrant(notes, "Gateway", g.namespace, "Secret", namespace, name)
+		c.addReferenceGrant(notes, "Gateway", g.namespace, "Secret", namespace, name)
 		if namespace == g.namespace {
 			return Map{"group": "", "kind": "Secret", "name": name}
 		}
@@ -283,13 +283,13 @@ func (c *conversion) writeGateway(g *gateway) {
 		listeners = append(listeners, Map{"name": "offloaded", "protocol": "HTTP", "port": 443,
 			"allowedRoutes": fromAll})
 	}
-	if g.listeners[""] != nil {
+	if g.tlsListeners[""] != nil {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
 			"tls": Map{"certificateRefs": []Map{
 				secret(cmp.Or(c.controller.defaultCertificate, "default-certificate"))}}})
 	}
 	listeners = append(listeners, g.streamListeners()...)
-	spec := Map{"gatewayClassName": c.controller.balancer.class, "listeners": listeners, "allowedListeners": fromAll}
+	spec := Map{"gatewayClassName": c.controller.balancer.gatewayClassName, "listeners": listeners, "allowedListeners": fromAll}
 	if tls := g.tlsSpec(secret); len(tls) > 0 {
 		spec["tls"] = tls
 	}

@@ -11,22 +11,22 @@ import (
 )
 
 var (
-	headerName   = regexp.MustCompile(`^[-\w]{1,256}$`)
-	headerValue  = regexp.MustCompile(`^[ -~]+$`)
-	literalValue = regexp.MustCompile(`^[ -#%-~]+$`) // printable ASCII without nginx variables
-	cookieName   = regexp.MustCompile(`^[-\w.]{1,128}$`)
-	cookiePath   = regexp.MustCompile(`^/[!-:<-~]*$`)
+	validHeaderName   = regexp.MustCompile(`^[-\w]{1,256}$`)
+	validHeaderValue  = regexp.MustCompile(`^[ -~]+$`)
+	validLiteralValue = regexp.MustCompile(`^[ -#%-~]+$`) // printable ASCII without nginx variables
+	validCookieName   = regexp.MustCompile(`^[-\w.]{1,128}$`)
+	validCookiePath   = regexp.MustCompile(`^/[!-:<-~]*$`)
 )
 
 // isLiteralValue reports whether a header value is plain text that a filter can set exactly as nginx does.
 func isLiteralValue(value string) bool {
-	return len(value) <= maxHeaderValue && literalValue.MatchString(value)
+	return len(value) <= maxHeaderValueLen && validLiteralValue.MatchString(value)
 }
 
-// Limits of a header modifier.
+// The Gateway API's limits for one header modifier filter.
 const (
-	maxHeaders     = 16 // applies separately to the set, add and remove lists
-	maxHeaderValue = 4096
+	maxHeadersPerList = 16 // applies separately to the set, add and remove lists
+	maxHeaderValueLen = 4096
 )
 
 // headerAction is the operation that a directive performs on a header. nginx applies the actions in the order of these
@@ -44,7 +44,7 @@ type headerEdit struct {
 	action      headerAction
 	name, value string
 	source      *settings // the settings that ask for the edit; nil for a built-in behavior of ingress-nginx
-	key         string
+	sourceKey   string
 }
 
 type headerEdits []headerEdit
@@ -53,8 +53,9 @@ func setHeader(name, value string) headerEdit {
 	return headerEdit{action: actionSet, name: name, value: value}
 }
 
-// withInnerBlock returns the edits that apply in a nested nginx block: first the inherited edits, then the block's own.
-// A block that hides or adds a header inherits no directive of the same kind.
+// withInnerBlock returns the edits that apply in a nested nginx block: first the receiver's edits, which the block
+// inherits, then the block's own. As in nginx, a block that hides any header inherits no hide edits, and a block that
+// adds any header inherits no add edits.
 func (all headerEdits) withInnerBlock(inner headerEdits) headerEdits {
 	return append(slices.DeleteFunc(slices.Clone(all), func(e headerEdit) bool {
 		return e.action != actionSet &&
@@ -62,7 +63,8 @@ func (all headerEdits) withInnerBlock(inner headerEdits) headerEdits {
 	}), inner...)
 }
 
-// mergeByName returns one edit for each header, with the action actionAdd or actionSet.
+// mergeByName combines the edits into one for each header name. The result has only add and set edits: hiding a header
+// becomes setting it to "".
 func (all headerEdits) mergeByName() (out headerEdits) {
 	byName := map[string]int{}
 	for _, e := range slices.SortedStableFunc(slices.Values(all), func(a, b headerEdit) int {
@@ -79,8 +81,8 @@ func (all headerEdits) mergeByName() (out headerEdits) {
 			out[i] = e
 		case out[i].value == "":
 			out[i].value = e.value
-		case strings.EqualFold(e.name, "Set-Cookie") || len(out[i].value+", "+e.value) > maxHeaderValue:
-			e.source.markLost(e.key, "a filter adds one line of "+e.name+". Send the other headers from the backend")
+		case strings.EqualFold(e.name, "Set-Cookie") || len(out[i].value+", "+e.value) > maxHeaderValueLen:
+			e.source.markLost(e.sourceKey, "a filter adds one line of "+e.name+". Send the other headers from the backend")
 		default:
 			out[i].value += ", " + e.value
 		}
@@ -88,17 +90,17 @@ func (all headerEdits) mergeByName() (out headerEdits) {
 	return out
 }
 
-// modifier returns the settings of a header modifier filter. If a header does not fit into the set list, the filter
-// removes the header, because a client could otherwise forge it. overflows reports that an edit fits into no list, so
-// that its header stays unchanged.
-func (all headerEdits) modifier() (settings Map, overflows bool) {
+// modifierSettings returns the settings of a header modifier filter. If the filter's set list is full, each further
+// header goes into the remove list, because a client could otherwise forge it. The second result is true if an edit
+// fits into no list, so that its header stays unchanged.
+func (all headerEdits) modifierSettings() (settings Map, overflows bool) {
 	lists, removed := map[headerAction][]Map{}, []string(nil)
 	for _, e := range all.mergeByName() {
 		switch {
-		case e.value != "" && len(lists[e.action]) < maxHeaders:
-			lists[e.action] = append(lists[e.action], headerIs(e.name, e.value))
+		case e.value != "" && len(lists[e.action]) < maxHeadersPerList:
+			lists[e.action] = append(lists[e.action], headerNameValue(e.name, e.value))
 			continue
-		case e.action == actionSet && len(removed) < maxHeaders:
+		case e.action == actionSet && len(removed) < maxHeadersPerList:
 			removed = append(removed, e.name)
 			if e.value == "" {
 				continue
@@ -107,7 +109,7 @@ func (all headerEdits) modifier() (settings Map, overflows bool) {
 			overflows = true
 		}
 		if e.source != nil {
-			e.source.markLost(e.key, "a filter sets, adds and removes 16 headers each, and "+e.name+" does not fit. "+
+			e.source.markLost(e.sourceKey, "a filter sets, adds and removes 16 headers each, and "+e.name+" does not fit. "+
 				"Change it elsewhere")
 		}
 	}
@@ -123,31 +125,31 @@ func (all headerEdits) modifier() (settings Map, overflows bool) {
 
 // filters returns the header modifier filter for the edits, or nil if none is needed. kind is "Request" or "Response".
 func (all headerEdits) filters(kind string) []filter {
-	settings, _ := all.modifier()
+	settings, _ := all.modifierSettings()
 	if len(settings) == 0 {
 		return nil
 	}
 	return []filter{standardFilter(kind+"HeaderModifier", strings.ToLower(kind)+"HeaderModifier", settings)}
 }
 
-// reportPreflights records that Envoy's CORS filter answers preflights without the headers that the edits set.
-func (all headerEdits) reportPreflights() {
+// reportMissingInPreflights records that Envoy's CORS filter answers preflights without the headers that the edits set.
+func (all headerEdits) reportMissingInPreflights() {
 	for _, e := range all {
 		if e.source != nil && e.value != "" {
-			e.source.markDifferent(e.key, "answers to CORS preflights lack its headers")
+			e.source.markDifferent(e.sourceKey, "answers to CORS preflights lack its headers")
 		}
 	}
 }
 
-// readHeaders reads the header edits that the ConfigMap applies to all Ingresses.
-func (c *conversion) readHeaders(k *controller) {
+// readGlobalHeaderEdits reads the header edits that the ConfigMap applies to all Ingresses.
+func (c *conversion) readGlobalHeaderEdits(k *controller) {
 	for _, name := range splitList(k.text("hide-headers")) {
-		if headerName.MatchString(name) && envoy.CheckHeader(name) == nil {
-			k.response = append(k.response, headerEdit{actionHide, name, "", k.settings, "hide-headers"})
+		if validHeaderName.MatchString(name) && envoy.CheckHeader(name) == nil {
+			k.responseHeaderEdits = append(k.responseHeaderEdits, headerEdit{actionHide, name, "", k.settings, "hide-headers"})
 		}
 	}
-	k.response = append(k.response, c.readHeaderConfigMap(k.settings, "add-headers", "")...)
-	k.request = c.readHeaderConfigMap(k.settings, "proxy-set-headers", "")
+	k.responseHeaderEdits = append(k.responseHeaderEdits, c.readHeaderConfigMap(k.settings, "add-headers", "")...)
+	k.requestHeaderEdits = c.readHeaderConfigMap(k.settings, "proxy-set-headers", "")
 }
 
 // readHeaderConfigMap returns edits for the headers in the ConfigMap that a setting names. A header whose value cannot
@@ -166,11 +168,11 @@ func (c *conversion) readHeaderConfigMap(s *settings, key, namespace string) (ou
 	for _, header := range slices.Sorted(maps.Keys(data)) {
 		value := strings.TrimSpace(scalarText(data[header]))
 		switch {
-		case !headerName.MatchString(header) || envoy.CheckHeader(header) != nil:
+		case !validHeaderName.MatchString(header) || envoy.CheckHeader(header) != nil:
 			s.markLost(key, "no filter can set "+header+". Leave it to Envoy")
 			continue
 		case value == "" || isLiteralValue(value):
-		case key != "custom-headers" || len(value) > maxHeaderValue || !headerValue.MatchString(value):
+		case key != "custom-headers" || len(value) > maxHeaderValueLen || !validHeaderValue.MatchString(value):
 			value = ""
 			s.markLost(key, header+" is removed: a filter sets a line of ASCII, without variables. Set it elsewhere")
 		}
@@ -182,28 +184,29 @@ func (c *conversion) readHeaderConfigMap(s *settings, key, namespace string) (ou
 // requestEdits returns the header edits for the requests that a location forwards.
 func (s *server) requestEdits(l *location) (out headerEdits) {
 	ing := l.ingress
-	if l.rewrite != nil && ing.validText("x-forwarded-prefix", literalValue) != "" {
+	if l.rewrite != nil && ing.validText("x-forwarded-prefix", validLiteralValue) != "" {
 		out = headerEdits{setHeader("X-Forwarded-Prefix", ing.text("x-forwarded-prefix"))}
 	}
-	if s.clientTLS.secret != "" { // backends trust these headers, because nginx overwrites the client's values
+	// backends trust the ssl-client headers because nginx overwrites them, so remove the client's values
+	if s.clientTLS.caSecret != "" {
 		for _, name := range []string{"verify", "subject-dn", "issuer-dn", "cert"} {
 			out = append(out, setHeader("ssl-client-"+name, ""))
 		}
 	}
-	return append(out, ing.traffic.request...)
+	return append(out, ing.traffic.requestHeaderEdits...)
 }
 
 // responseEdits returns the header edits for the responses of a location. nginx sends HSTS only where it terminates
 // TLS.
 func (s *server) responseEdits(l *location, secure bool) (out headerEdits) {
-	if value := hstsValue(l.ingress.inherited); value != "" && secure && !l.inSnippet {
+	if value := hstsValue(l.ingress.inherited); value != "" && secure && !l.fromSnippet {
 		out = headerEdits{setHeader("Strict-Transport-Security", value)}
 	}
-	own := l.response
+	own := l.responseHeaderEdits
 	if l.backend != nil {
-		own = l.ingress.traffic.response
+		own = l.ingress.traffic.responseHeaderEdits
 	}
-	return append(out, l.ingress.controller.response.withInnerBlock(s.response).withInnerBlock(own)...)
+	return append(out, l.ingress.controller.responseHeaderEdits.withInnerBlock(s.responseHeaderEdits).withInnerBlock(own)...)
 }
 
 // hstsValue returns the value of the Strict-Transport-Security header, or "" if HSTS is off.

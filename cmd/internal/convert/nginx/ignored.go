@@ -12,12 +12,13 @@ import (
 var deepInspectPattern = regexp.MustCompile(
 	`(?s)(alias|root).*;|/etc/(passwd|shadow|group|nginx|ingress-controller)|/var/run/secrets|_by_lua`)
 
-// snippetKeys are the annotations that ingress-nginx rates as a critical risk.
-var snippetKeys = []string{"auth-snippet", "configuration-snippet", "modsecurity-snippet", "server-snippet",
+// snippetAnnotations are the annotations that ingress-nginx rates as a critical risk.
+var snippetAnnotations = []string{"auth-snippet", "configuration-snippet", "modsecurity-snippet", "server-snippet",
 	"stream-snippet"}
 
-// withoutIgnored removes the Ingresses and snippets that ingress-nginx ignores, so that they stay unreachable. If the
-// input does not show whether an Ingress or a snippet is ignored, it is kept, because it may restrict access.
+// withoutIgnored removes the Ingresses and snippets that ingress-nginx ignores, so that the conversion does not put
+// them into effect. If the input does not show whether an Ingress or a snippet is ignored, it is kept, because it may
+// restrict access.
 func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	k := c.controller
 	level := k.text("annotations-risk-level")
@@ -43,15 +44,15 @@ func (c *conversion) whyIgnored(ing *ingress) string {
 	case ing.object.Uncertainty != "" || len(k.denials) > 0:
 	case k.flagEnabled("disable-catch-all") && ing.spec.DefaultBackend != nil:
 		return "it has a defaultBackend, and the controller has --disable-catch-all"
-	case k.versionAtLeast(1, 2) && k.args["deep-inspect"] != "false" &&
-		slices.ContainsFunc(ing.inspectedValues(), deepInspectPattern.MatchString):
+	case k.versionAtLeast(1, 2) && k.flags["deep-inspect"] != "false" &&
+		slices.ContainsFunc(ing.deepInspectedValues(), deepInspectPattern.MatchString):
 		return "a path or a name of it looks like an attack on nginx"
 	case ing.hasBlockedWord(strings.Split(k.text("annotation-value-word-blocklist"), ",")):
 		return "an annotation has a word of annotation-value-word-blocklist"
-	case slices.ContainsFunc(snippetKeys, ing.hasKey) && !strings.EqualFold(level, "Critical") &&
+	case slices.ContainsFunc(snippetAnnotations, ing.hasKey) && !strings.EqualFold(level, "Critical") &&
 		(level != "" || k.hasConfigMap && k.versionAtLeast(1, 12)):
 		return "it has a snippet, and annotations-risk-level is not Critical"
-	case !ing.namesClass && k.versionAtLeast(1, 0) && !k.flagEnabled("watch-ingress-without-class"):
+	case !ing.hasExplicitClass && k.versionAtLeast(1, 0) && !k.flagEnabled("watch-ingress-without-class"):
 		return c.whyClasslessIgnored(ing)
 	}
 	return ""
@@ -79,7 +80,7 @@ func (k *controller) dropSnippets(ing *ingress) {
 	if k.boolean(key, false) {
 		return
 	}
-	for _, name := range snippetKeys {
+	for _, name := range snippetAnnotations {
 		switch {
 		case !ing.isSet(name):
 		case len(k.denials) == 0 && (k.isSet(key) || k.hasConfigMap && k.versionAtLeast(1, 9)):
@@ -92,8 +93,8 @@ func (k *controller) dropSnippets(ing *ingress) {
 	}
 }
 
-// inspectedValues returns the hosts, paths and Secret names of the Ingress.
-func (ing *ingress) inspectedValues() (all []string) {
+// deepInspectedValues returns the hosts, paths and Secret names of the Ingress.
+func (ing *ingress) deepInspectedValues() (all []string) {
 	for _, rule := range ing.spec.Rules {
 		all = append(all, rule.Host)
 		if rule.HTTP != nil {

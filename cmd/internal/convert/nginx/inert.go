@@ -11,9 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// inertDirectives lists the directives that cannot restrict access, whatever their arguments are. They never make a
-// snippet fail closed, even if their effect is lost.
-var inertDirectives = indexByName([]tableEntry{
+// nonRestrictingDirectives lists the directives that cannot restrict access, whatever their arguments are. They never
+// cause requests to be denied, even if they are not converted.
+var nonRestrictingDirectives = indexByName([]supportEntry{
 	{"worker_priority worker_rlimit_core working_directory timer_resolution thread_pool pcre_jit env error_log aio " +
 		"sendfile_max_chunk output_buffers client_body_buffer_size client_header_buffer_size " +
 		"subrequest_output_buffer_size large_client_header_buffers proxy_buffer_size proxy_buffers " +
@@ -24,49 +24,50 @@ var inertDirectives = indexByName([]tableEntry{
 		"reset_timedout_connection proxy_socket_keepalive grpc_socket_keepalive chunked_transfer_encoding gzip_types " +
 		"gzip_comp_level gzip_min_length gzip_proxied gzip_vary gzip_buffers gzip_disable gzip_http_version " +
 		"brotli_types brotli_comp_level brotli_min_length",
-		noEffect, "", "tunes nginx, and Envoy keeps its own defaults"},
-	{"log_format proxy_cache_path limit_req_zone limit_conn_zone lua_shared_dict", noEffect, "",
+		supportNoEffect, "", "tunes nginx, and Envoy keeps its own defaults"},
+	{"log_format proxy_cache_path limit_req_zone limit_conn_zone lua_shared_dict", supportNoEffect, "",
 		"only declares what another directive may use"},
-	{"access_log", lost, "", "Envoy has a log of its own. Set accessLog in the EnvoyFleet"},
-	{"gzip brotli", lost, "", "set compression in a TrafficPolicy"},
+	{"access_log", supportLost, "", "Envoy has a log of its own. Set accessLog in the EnvoyFleet"},
+	{"gzip brotli", supportLost, "", "set compression in a TrafficPolicy"},
 	{"proxy_cache proxy_cache_valid proxy_cache_key proxy_cache_methods proxy_cache_lock proxy_cache_use_stale " +
 		"proxy_cache_revalidate proxy_cache_background_update proxy_cache_min_uses proxy_cache_bypass proxy_no_cache",
-		lost, "off", "Fleetgate caches nothing. Make sure that the backend can take all requests"},
+		supportLost, "off", "Fleetgate caches nothing. Make sure that the backend can take all requests"},
 	{"sub_filter sub_filter_once sub_filter_types sub_filter_last_modified expires charset proxy_redirect " +
-		"proxy_cookie_path proxy_cookie_domain proxy_cookie_flags", lost, "off", setInBackendNote},
-	{"proxy_ssl_server_name proxy_ssl_name", lost, "off", "name the backend in its BackendTLSPolicy, or in " +
+		"proxy_cookie_path proxy_cookie_domain proxy_cookie_flags", supportLost, "off", setInBackendNote},
+	{"proxy_ssl_server_name proxy_ssl_name", supportLost, "off", "name the backend in its BackendTLSPolicy, or in " +
 		"unverifiedTLS of its TrafficPolicy"},
-	{"underscores_in_headers", lost, "off", "set headers.withUnderscoresAction in the EnvoyFleet"},
-	{"grpc_read_timeout grpc_send_timeout", lost, "", "set streamIdleTimeout in a TrafficPolicy"},
+	{"underscores_in_headers", supportLost, "off", "set headers.withUnderscoresAction in the EnvoyFleet"},
+	{"grpc_read_timeout grpc_send_timeout", supportLost, "", "set streamIdleTimeout in a TrafficPolicy"},
 })
 
-// dropsUnderscores reports whether a directive drops headers with underscores, although the Gateway passes them on.
-func (s *snippet) dropsUnderscores(d directive) bool {
+// dropsUnderscoreHeaders reports whether a directive makes nginx drop headers with underscores in their names, while
+// the ConfigMap makes the whole Gateway accept such headers.
+func (s *snippet) dropsUnderscoreHeaders(d directive) bool {
 	return strings.EqualFold(d.String(), "underscores_in_headers off") &&
 		s.source.configMap().boolean("enable-underscores-in-headers", false)
 }
 
-// readInertDirective reports whether a directive is unable to restrict access. If so, it records the directive's
-// verdict.
-func (s *snippet) readInertDirective(d directive, at nginxContext) bool {
-	e, inert := inertDirectives[d.name]
+// readNonRestrictingDirective handles a directive that cannot restrict access, and records its verdict. It returns
+// false for any other directive.
+func (s *snippet) readNonRestrictingDirective(d directive, at nginxContext) bool {
+	e, inert := nonRestrictingDirectives[d.name]
 	switch {
 	case definesPrivateVariable(d):
-		s.addFinding(convert.NoEffect, d.name+" only defines a variable, and what uses one is not converted")
+		s.addPendingVerdict(convert.NoEffect, d.name+" only defines a variable, and what uses one is not converted")
 	case d.block != nil || len(d.args) == 0:
 		return false
 	case d.name == "load_module" && at == inMain && bundledModule.MatchString(d.args[0]):
-		s.addFinding(convert.NoEffect, "load_module only provides other directives")
+		s.addPendingVerdict(convert.NoEffect, "load_module only provides other directives")
 	case d.name == "access_log" && at == inSnippetLocation && d.args[0] == "off":
-		s.addFinding(convert.Different, "the requests of its locations are logged")
-	case slices.Contains(locationSettings, d.name):
-		return s.readLocationSetting(d, at)
+		s.addPendingVerdict(convert.Different, "the requests of its locations are logged")
+	case slices.Contains(perLocationDirectives, d.name):
+		return s.readPerLocationDirective(d, at)
 	case !inert:
 		return false
-	case e.support == noEffect:
-		s.addFinding(convert.NoEffect, d.name+" "+e.note)
+	case e.support == supportNoEffect:
+		s.addPendingVerdict(convert.NoEffect, d.name+" "+e.note)
 	case d.args[0] != e.harmlessValue:
-		s.addFinding(convert.NotConverted, d.name+" is left out: "+e.note)
+		s.addPendingVerdict(convert.NotConverted, d.name+" is left out: "+e.note)
 	}
 	return true
 }
@@ -75,8 +76,8 @@ var (
 	// bundledModule matches the modules in the ingress-nginx image. They do nothing unless their directives are used.
 	bundledModule = regexp.MustCompile(`^(/etc/nginx/)?modules/(otel_ngx|ngx_(http|stream)_(geoip2|brotli_filter|` +
 		`brotli_static|modsecurity|auth_digest))_module\.so$`)
-	// variableUsedByNginx matches the variables that a snippet can change, and that nginx or the template or Lua code
-	// of ingress-nginx reads.
+	// variableUsedByNginx matches the variables through which a snippet can change the behavior of ingress-nginx,
+	// because nginx itself, the configuration template or the Lua code reads them.
 	variableUsedByNginx = regexp.MustCompile(`(?i)^\$((http|arg|cookie|sent|upstream|ssl|proxy|pass|request|` +
 		`remote|server|allowlist|whitelist|geoip2|force|service|forwarded|modsecurity)_.*|args|limit_rate|` +
 		`block_(ua|ref)|req_id|auth_(cookie|path|response_headers|keepalive_share_vars)|(tmp_)?cache_key|` +
@@ -97,8 +98,8 @@ func definesPrivateVariable(d directive) bool {
 	return strings.HasPrefix(variable, "$") && !variableUsedByNginx.MatchString(variable)
 }
 
-// locationSettings lists the directives that ingress-nginx generates from annotations and writes into each location.
-var locationSettings = []string{"proxy_read_timeout", "proxy_send_timeout", "proxy_connect_timeout",
+// perLocationDirectives lists the directives that ingress-nginx generates from annotations and writes into each location.
+var perLocationDirectives = []string{"proxy_read_timeout", "proxy_send_timeout", "proxy_connect_timeout",
 	"client_max_body_size"}
 
 var (
@@ -106,16 +107,16 @@ var (
 	secondsInUnit = map[string]int{"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
 )
 
-// readLocationSetting converts a directive in locationSettings to the equivalent annotation. It reports whether it
-// could handle the directive.
-func (s *snippet) readLocationSetting(d directive, at nginxContext) bool {
+// readPerLocationDirective converts a timeout or body size directive to the equivalent annotation. It returns false if
+// it cannot parse the value.
+func (s *snippet) readPerLocationDirective(d directive, at nginxContext) bool {
 	if at != inLocation {
-		s.addFinding(convert.NoEffect, "nginx ignores "+d.name+" here, since each location has its own")
+		s.addPendingVerdict(convert.NoEffect, "nginx ignores "+d.name+" here, since each location has its own")
 		return true
 	}
 	annotation, value := strings.ReplaceAll(d.name, "_", "-"), strings.Join(d.args, " ")
 	switch m := nginxTime.FindStringSubmatch(value); {
-	case d.name == "client_max_body_size" && bodySize.MatchString(value):
+	case d.name == "client_max_body_size" && bodySizeRegexp.MatchString(value):
 		annotation = "proxy-body-size"
 	case d.name != "client_max_body_size" && m != nil:
 		n, _ := strconv.Atoi(m[1])
@@ -124,7 +125,7 @@ func (s *snippet) readLocationSetting(d directive, at nginxContext) bool {
 		return false
 	}
 	s.annotations = append(s.annotations, [2]string{annotation, value})
-	s.addFinding(convert.Different, d.name+" is converted like the annotation "+annotation+". With its own template, "+
+	s.addPendingVerdict(convert.Different, d.name+" is converted like the annotation "+annotation+". With its own template, "+
 		"ingress-nginx refuses it as a duplicate")
 	return true
 }
@@ -138,7 +139,7 @@ func (ing *ingress) snippetPolicy() Map {
 	if all == nil {
 		return nil
 	}
-	// The snippets already have their verdicts, so these notes go to a result that is discarded.
+	// The report already covers the snippets, so the notes from converting these values are discarded.
 	values := newSettings(new(convert.Result).NotesForSubject(""))
 	for _, key := range []string{"proxy-read-timeout", "proxy-send-timeout"} { // Both keys become streamIdleTimeout.
 		if ing.isSet(key) {

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	annotationPrefix = "nginx.ingress.kubernetes.io/"
-	legacyPrefix     = "ingress.kubernetes.io/"
-	classAnnotation  = "kubernetes.io/ingress.class"
-	defaultClass     = "nginx"
+	annotationPrefix       = "nginx.ingress.kubernetes.io/"
+	legacyAnnotationPrefix = "ingress.kubernetes.io/"
+	classAnnotation        = "kubernetes.io/ingress.class"
+	defaultClass           = "nginx"
 )
 
 // ingress holds an Ingress and the configuration that its annotations ask for.
@@ -25,11 +25,11 @@ type ingress struct {
 	*settings
 	object           convert.Object
 	namespace, name  string
-	created          time.Time // zero in most files
+	created          time.Time // zero if the manifest has no creationTimestamp, as is usual in files
 	spec             networkingv1.IngressSpec
 	otherAnnotations map[string]string // annotations without the prefix of ingress-nginx
 	className        string
-	namesClass       bool // the Ingress names its class
+	hasExplicitClass bool // the Ingress names its class
 	classConfirmed   bool // an IngressClass or the controller's flags show that ingress-nginx serves the class
 
 	controller     *controller
@@ -37,11 +37,11 @@ type ingress struct {
 	serverSnippet  snippet
 	class          *ingressClass
 	servers        []*server   // servers of its hosts and their aliases
-	listeners      []*listener // listeners for its certificates
+	tlsListeners   []*listener // listeners for its certificates
 	httpListeners  []*listener // listeners on port 80 that carry its external-dns target
-	access         access
-	grpc           bool
-	traffic        traffic
+	access         accessSettings
+	usesGRPCRoute  bool
+	traffic        trafficSettings
 	denyPolicyName string // name of the AccessPolicy that denies its paths
 }
 
@@ -52,10 +52,10 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 	fallback, _ := c.defaultClass()
 	for _, o := range slices.Concat(c.in.All(ingressGroup, "Ingress"), c.in.All("extensions", "Ingress")) {
 		ing, err := parseIngress(o, w.annotationPrefix())
-		if err != nil { // the paths of the Ingress are unknown, so they cannot fail closed
+		if err != nil { // without its paths, no rules can be written to deny them, so the conversion stops
 			return nil, fmt.Errorf("%s: %s: %w. Correct it", o.Source, o, err)
 		}
-		ing.namesClass, ing.className = ing.className != "", cmp.Or(ing.className, fallback)
+		ing.hasExplicitClass, ing.className = ing.className != "", cmp.Or(ing.className, fallback)
 		annotated[ing.className] = annotated[ing.className] || len(ing.values) > 0
 		all = append(all, ing)
 	}
@@ -86,8 +86,8 @@ func (c *conversion) defaultClass() (name string, declared bool) {
 	return defaultClass, false
 }
 
-// whySkipped returns the reason why an Ingress is left out, or "". annotated means that some Ingress of the same class
-// has ingress-nginx annotations.
+// whySkipped returns the reason why an Ingress is not converted, or "". The last argument is true if some Ingress of
+// the same class has ingress-nginx annotations.
 func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string {
 	controller := c.classController(ing.className)
 	ing.classConfirmed = strings.HasPrefix(controller, "k8s.io/") && strings.Contains(controller, "nginx") ||
@@ -120,8 +120,9 @@ func (c *conversion) hasSkippedServedClass() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(c.skippedByClass)), c.isClassServed)
 }
 
-// reportSkipped lists the skipped classes in the overview, if the user may have meant to convert them.
-func (c *conversion) reportSkipped(othersConverted bool) {
+// reportSkippedClasses lists the skipped Ingress classes in the report, if the user may have meant to convert them:
+// either an ingress-nginx in the input serves the class, or nothing else is converted.
+func (c *conversion) reportSkippedClasses(othersConverted bool) {
 	for _, class := range slices.Sorted(maps.Keys(c.skippedByClass)) {
 		field, count := "class "+class, fmt.Sprintf("its Ingresses (%d) are left out", c.skippedByClass[class])
 		switch notes := c.out.NotesForSubject("ingress-nginx"); {
@@ -144,7 +145,7 @@ func parseIngress(o convert.Object, prefix string) (*ingress, error) {
 	}
 	upgraded := convert.Object{Unstructured: o.DeepCopy()}
 	if strings.HasSuffix(o.GetAPIVersion(), "v1beta1") {
-		upgradeBackends(upgraded.Object["spec"])
+		upgradeV1beta1Backends(upgraded.Object["spec"])
 	}
 	if err := upgraded.Decode(&in); err != nil {
 		return nil, err
@@ -177,16 +178,16 @@ func scalarText(value any) string {
 	return fmt.Sprint(value)
 }
 
-// upgradeBackends rewrites the spec of a v1beta1 Ingress to v1.
-func upgradeBackends(value any) {
+// upgradeV1beta1Backends rewrites the spec of a v1beta1 Ingress to v1.
+func upgradeV1beta1Backends(value any) {
 	switch v := value.(type) {
 	case []any:
 		for _, item := range v {
-			upgradeBackends(item)
+			upgradeV1beta1Backends(item)
 		}
 	case Map:
 		for _, field := range v {
-			upgradeBackends(field)
+			upgradeV1beta1Backends(field)
 		}
 		v["defaultBackend"] = v["backend"] // only the spec has a defaultBackend; decoding ignores the field elsewhere
 		if name, ok := v["servicePort"].(string); ok {
@@ -200,15 +201,15 @@ func upgradeBackends(value any) {
 // compareAge orders Ingresses as ingress-nginx does: oldest first, and in reverse order of namespace and name if they
 // were created in the same second.
 func compareAge(a, b *ingress) int {
-	if a.isAgeUnknown(b) {
+	if a.isRelativeAgeUnknown(b) {
 		return 0
 	}
 	return cmp.Or(a.created.Compare(b.created), strings.Compare(b.namespace+"/"+b.name, a.namespace+"/"+a.name))
 }
 
-// isAgeUnknown reports whether both Ingresses lack a creation time. It is then unknown which Ingress ingress-nginx
-// prefers.
-func (ing *ingress) isAgeUnknown(other *ingress) bool {
+// isRelativeAgeUnknown reports whether both Ingresses lack a creation time. ingress-nginx prefers the older Ingress in
+// a conflict, so the winner is then unknown.
+func (ing *ingress) isRelativeAgeUnknown(other *ingress) bool {
 	return ing.created.IsZero() && other.created.IsZero()
 }
 
@@ -242,14 +243,14 @@ func (c *conversion) denyUnconverted(ing *ingress) {
 	}
 	ing.denyByTable(lookupAnnotation)
 	for _, key := range slices.Sorted(maps.Keys(ing.otherAnnotations)) {
-		if ownerOf(key) != otherController {
+		if ownerOfAnnotation(key) != otherController {
 			continue
 		}
-		name, earlier := strings.CutPrefix(key, legacyPrefix)
+		name, earlier := strings.CutPrefix(key, legacyAnnotationPrefix)
 		if earlier && (!mayRestrict(name) || ing.values[name] == ing.otherAnnotations[key]) {
 			ing.notes.NoEffect(key, "ingress-nginx ignores annotations with its earlier prefix")
 		} else if ing.classConfirmed ||
-			ing.namesClass && strings.Contains(ing.className, "nginx") && !mayBeForNginx(key) {
+			ing.hasExplicitClass && strings.Contains(ing.className, "nginx") && !mayBeForOtherNginx(key) {
 			ing.notes.NoEffect(key, "ingress-nginx ignores the annotations of other controllers")
 		} else {
 			ing.deny(key, "another controller may read it. Remove it if ingress-nginx serves this Ingress")

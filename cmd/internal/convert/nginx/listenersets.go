@@ -15,7 +15,7 @@ const maxListeners = 64
 
 // listenerSets divides the listeners of an Ingress among ListenerSets. Listeners on port 80 get separate sets.
 func (ing *ingress) listenerSets() (sets [][]*listener) {
-	for _, listeners := range [][]*listener{ing.listeners, ing.httpListeners} {
+	for _, listeners := range [][]*listener{ing.tlsListeners, ing.httpListeners} {
 		var gateways []*gateway
 		byGateway := map[*gateway][]*listener{}
 		for _, l := range listeners {
@@ -36,7 +36,7 @@ func (c *conversion) nameListenerSets(ing *ingress) {
 		}
 		name := c.uniqueName("ListenerSet", ing.namespace, parts...)
 		for _, l := range set {
-			l.listenerSet = name
+			l.listenerSetName = name
 		}
 	}
 }
@@ -52,13 +52,13 @@ func (ing *ingress) writeListenerSets() {
 				name = l.hostname
 			}
 			names[name] = true
-			if l.secret != "" {
+			if l.secretName != "" {
 				owners = []annotationOwner{certManager}
 			}
 			listeners = append(listeners, l.spec(name))
 		}
 		g := set[0].gateway
-		u := convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].listenerSet,
+		u := convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].listenerSetName,
 			Map{"parentRef": objectRef(g.namespace, g.name, ing), "listeners": listeners})
 		if set[0].isHTTP {
 			u.SetAnnotations(ing.dnsTargets())
@@ -72,13 +72,13 @@ func (l *listener) spec(name string) Map {
 	switch {
 	case l.isHTTP:
 		spec["protocol"], spec["port"] = "HTTP", 80
-	case l.secret == "":
+	case l.secretName == "":
 		spec["protocol"], spec["tls"] = "TLS", Map{"mode": "Passthrough"}
 	default:
-		spec["protocol"], spec["tls"] = "HTTPS", Map{"certificateRefs": []Map{{"name": l.secret}}}
+		spec["protocol"], spec["tls"] = "HTTPS", Map{"certificateRefs": []Map{{"name": l.secretName}}}
 	}
-	if len(l.namespaces) > 1 {
-		spec["allowedRoutes"] = allowedRoutesFrom(slices.Sorted(maps.Keys(l.namespaces)))
+	if len(l.routeNamespaces) > 1 {
+		spec["allowedRoutes"] = allowedRoutesFrom(slices.Sorted(maps.Keys(l.routeNamespaces)))
 	}
 	return spec
 }

@@ -19,9 +19,9 @@ import (
 
 // loadBalancer describes how clients reach ingress-nginx, and therefore how they will reach the Gateways.
 //
-// A Gateway never becomes reachable by more clients than ingress-nginx is. If a setting may limit who reaches
-// ingress-nginx and cannot be carried over, the Gateways get no load balancer until a person has reviewed it. See
-// forceClusterIP.
+// The conversion never exposes a Gateway to more clients than can reach ingress-nginx. If a setting may limit who
+// reaches ingress-nginx and cannot be converted, the Gateways get Services of type ClusterIP until the user has checked
+// that setting. See forceClusterIP.
 type loadBalancer struct {
 	notes              *convert.Notes // nil if the input does not show how ingress-nginx is exposed
 	service            Map            // spec.service of the EnvoyFleet of the GatewayClass
@@ -29,7 +29,7 @@ type loadBalancer struct {
 	tlsOffloaded       bool           // the load balancer terminates TLS, and forwards port 443 to nginx's HTTP port
 	usesRedirectServer bool           // the load balancer forwards port 80 to the server in http-snippet
 	clusterIPOnly      bool
-	class              string // name of the GatewayClass
+	gatewayClassName   string // name of the GatewayClass
 }
 
 // redirectsHTTP reports whether all requests on port 80 are redirected, and the Ingresses are served on port 443.
@@ -40,11 +40,11 @@ func (b *loadBalancer) redirectsHTTP() bool { return b.tlsOffloaded && b.usesRed
 func (b *loadBalancer) forceClusterIP(field, why string) {
 	b.clusterIPOnly = true
 	b.notes.NotConverted(field, why+". So that nothing becomes public, the Gateway gets no load balancer. Check "+
-		"service in the EnvoyFleet "+fleetNamespace+"/"+b.class+", and set its type to LoadBalancer")
+		"service in the EnvoyFleet "+classFleetNamespace+"/"+b.gatewayClassName+", and set its type to LoadBalancer")
 }
 
-// fleetNamespace is the namespace of the GatewayClass's EnvoyFleet, which only Fleetgate's operators should change.
-const fleetNamespace = "fleetgate-system"
+// classFleetNamespace is the namespace of the GatewayClass's EnvoyFleet, which only Fleetgate's operators should change.
+const classFleetNamespace = "fleetgate-system"
 
 // controllerService is a Service that exposes ingress-nginx.
 type controllerService struct {
@@ -55,10 +55,10 @@ type controllerService struct {
 // readBalancer converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet. It writes neither object if
 // the defaults are sufficient.
 func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalancer {
-	b := &loadBalancer{service: Map{}, class: convert.Name(c.GatewayClass, c.Gateway.Namespace, c.Gateway.Name)}
+	b := &loadBalancer{service: Map{}, gatewayClassName: convert.Name(c.GatewayClass, c.Gateway.Namespace, c.Gateway.Name)}
 	all, invalid := c.controllerServices(k)
 	switch {
-	case !k.exists() && c.hasWorkload():
+	case !k.exists() && c.hasControllerWorkload():
 		b.notes = k.notes
 		b.forceClusterIP("Service", "the controller in the input does not serve these Ingresses")
 	case invalid != nil:
@@ -76,7 +76,7 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalance
 		b.forceClusterIP("Service", "the input has no Service for these pods, so who reaches them is unknown")
 	}
 	for _, ing := range served {
-		if k.exists() && ing.namesClass && !c.servesClass(k.workload, ing.className) {
+		if k.exists() && ing.hasExplicitClass && !c.servesClass(k.workload, ing.className) {
 			b.forceClusterIP("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, "+
 				"and its own controller")
 		}
@@ -85,13 +85,13 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalance
 		b.service["type"] = "ClusterIP"
 	}
 	if len(b.service) == 0 {
-		b.class = c.GatewayClass
+		b.gatewayClassName = c.GatewayClass
 		return b
 	}
-	b.notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", fleetNamespace, b.class, Map{"service": b.service}))
-	b.notes.Add(convert.New(convert.GatewayAPI, "GatewayClass", "", b.class, Map{
+	b.notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, b.gatewayClassName, Map{"service": b.service}))
+	b.notes.Add(convert.New(convert.GatewayAPI, "GatewayClass", "", b.gatewayClassName, Map{
 		"controllerName": convert.ControllerName, "parametersRef": Map{"group": convert.FleetgateGroup,
-			"kind": "EnvoyFleet", "namespace": fleetNamespace, "name": b.class}}))
+			"kind": "EnvoyFleet", "namespace": classFleetNamespace, "name": b.gatewayClassName}}))
 	return b
 }
 
@@ -117,7 +117,7 @@ func (c *conversion) controllerServices(k *controller) (all []controllerService,
 		if o.Decode(&e.service) != nil {
 			return nil, &o
 		}
-		if slices.ContainsFunc(e.service.Spec.Ports, func(p corev1.ServicePort) bool { return k.schemeOf(p) != "" }) ||
+		if slices.ContainsFunc(e.service.Spec.Ports, func(p corev1.ServicePort) bool { return k.schemeOfServicePort(p) != "" }) ||
 			!k.exists() && e.service.Spec.Type == corev1.ServiceTypeLoadBalancer {
 			all = append(all, e)
 		}
@@ -134,7 +134,7 @@ func (c *conversion) controllerServices(k *controller) (all []controllerService,
 }
 
 func (w workload) publishesService(service convert.Object) bool {
-	return w.args["publish-service"] == service.GetNamespace()+"/"+service.GetName()
+	return w.flags["publish-service"] == service.GetNamespace()+"/"+service.GetName()
 }
 
 // isSelectedBy reports whether a Service selects the controller's pods. If the input lacks the workload, or the Service
@@ -168,15 +168,15 @@ func (w workload) targetPort(p corev1.ServicePort) int32 {
 	return 0
 }
 
-// schemeOf returns the protocol that nginx serves on the target of a Service port: "http", "https", or "" for any
+// schemeOfServicePort returns the protocol that nginx serves on the target of a Service port: "http", "https", or "" for any
 // other.
-func (w workload) schemeOf(p corev1.ServicePort) string {
+func (w workload) schemeOfServicePort(p corev1.ServicePort) string {
 	number := w.targetPort(p)
 	if number == 0 {
 		return map[string]string{"http": "http", "https": "https"}[p.TargetPort.StrVal]
 	}
-	return map[string]string{cmp.Or(w.args["http-port"], "80"): "http",
-		cmp.Or(w.args["https-port"], "443"): "https"}[strconv.Itoa(int(number))]
+	return map[string]string{cmp.Or(w.flags["http-port"], "80"): "http",
+		cmp.Or(w.flags["https-port"], "443"): "https"}[strconv.Itoa(int(number))]
 }
 
 func (b *loadBalancer) reportOtherServices(k *controller, others []controllerService) {
@@ -239,13 +239,13 @@ func (b *loadBalancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 	missing := map[int32]bool{80: true, 443: true}
 	for _, p := range spec.Ports {
 		field := fmt.Sprint("port ", p.Port)
-		switch scheme := k.schemeOf(p); {
+		switch scheme := k.schemeOfServicePort(p); {
 		case k.exposeStream(p): // The verdict is recorded on the stream's ConfigMap entry.
 		case p.Port == 443 && scheme == "http":
 			b.tlsOffloaded = true
 			b.notes.Different(field, "the load balancer ends TLS, so the listener has HTTP, and spec.tls is not used")
-		case p.Port == 80 && scheme == "" && k.httpSnippet.server != nil &&
-			k.httpSnippet.server.port == k.targetPort(p):
+		case p.Port == 80 && scheme == "" && k.httpSnippet.redirectServer != nil &&
+			k.httpSnippet.redirectServer.port == k.targetPort(p):
 			b.usesRedirectServer = true
 			b.notes.Exact(field)
 		case p.Port == 80 && scheme == "http", p.Port == 443 && scheme == "https":
@@ -264,25 +264,26 @@ func (b *loadBalancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 }
 
 var (
-	// descriptiveKey matches the annotations that controllers write, and the annotations that describe the pods.
-	descriptiveKey = regexp.MustCompile(`(?i)neg-status|allocated-from-pool|vipHost|cattle\.io/|prometheus\.io/|` +
+	// descriptiveAnnotation matches the Service annotations that configure no load balancer: those in which cloud
+	// controllers record their state, and those that describe the pods.
+	descriptiveAnnotation = regexp.MustCompile(`(?i)neg-status|allocated-from-pool|vipHost|cattle\.io/|prometheus\.io/|` +
 		`digitalocean.com/load-balancer-id|^service\.kubernetes\.io/(backend-|firewall-|healthcheck|\w+-forwarding-)`)
-	healthCheckKey = regexp.MustCompile(`(?i)health-?(check|probe)`)
-	// identityKey matches the annotations that identify one load balancer or its addresses. A second Service with the
+	healthCheckAnnotation = regexp.MustCompile(`(?i)health-?(check|probe)`)
+	// balancerIdentityAnnotation matches the annotations that identify one load balancer or its addresses. A second Service with the
 	// same annotations would take the load balancer or the addresses away from ingress-nginx.
-	identityKey = regexp.MustCompile(`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
+	balancerIdentityAnnotation = regexp.MustCompile(`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
 		`eip-allocations|port-id|ip(v[46])?-addresses|pip-name|pls-name|dns-label-name|shared-ip|sharing-key|ipam-ips`)
-	// existingResourceKey matches the subset of identityKey that names a resource which was created elsewhere, and may
-	// be private.
-	existingResourceKey = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
+	// existingResourceAnnotation matches the annotations that bind a Service to an existing load balancer or to
+	// existing addresses. Those were created elsewhere, so the input does not show whether they are private.
+	existingResourceAnnotation = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
 	// internalAnnotation matches the KEY=VALUE pairs that make a cloud load balancer internal, or choose an address
 	// pool.
 	internalAnnotation = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
 		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
 		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +
 		`^metallb\.[.\w]+/address-pool=`)
-	// carrierNAT is the shared address space of RFC 6598. Like private addresses, it is unreachable from the internet.
-	carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
+	// carrierNATRange is the shared address space of RFC 6598. Like private addresses, it is unreachable from the internet.
+	carrierNATRange = netip.MustParsePrefix("100.64.0.0/10")
 )
 
 // readAnnotations returns the Service annotations to copy. It also records verdicts for the addresses that the Gateway
@@ -292,11 +293,11 @@ func (b *loadBalancer) readAnnotations(service corev1.Service) map[string]string
 	staysInternal := false
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		switch {
-		case descriptiveKey.MatchString(key):
+		case descriptiveAnnotation.MatchString(key):
 			b.notes.NoEffect(key, "it describes ingress-nginx, and configures no load balancer")
-		case healthCheckKey.MatchString(key):
+		case healthCheckAnnotation.MatchString(key):
 			b.notes.Different(key, "it is left out, since Envoy has no /healthz. The provider's default check applies")
-		case identityKey.MatchString(key):
+		case balancerIdentityAnnotation.MatchString(key):
 			pins[key] = all[key]
 		default:
 			kept[key] = all[key]
@@ -308,12 +309,12 @@ func (b *loadBalancer) readAnnotations(service corev1.Service) map[string]string
 		pins["spec.loadBalancerIP"] = service.Spec.LoadBalancerIP
 	}
 	if given := service.Status.LoadBalancer.Ingress; len(given) > 0 &&
-		!slices.ContainsFunc(given, func(i corev1.LoadBalancerIngress) bool { return !isPrivate(i.IP) }) {
+		!slices.ContainsFunc(given, func(i corev1.LoadBalancerIngress) bool { return !isPrivateAddress(i.IP) }) {
 		pins["status.loadBalancer"] = given[0].IP
 	}
 	for _, key := range slices.Sorted(maps.Keys(pins)) {
 		if service.Spec.Type == corev1.ServiceTypeLoadBalancer && !staysInternal &&
-			(existingResourceKey.MatchString(key) || slices.ContainsFunc(splitList(pins[key]), isPrivate)) {
+			(existingResourceAnnotation.MatchString(key) || slices.ContainsFunc(splitList(pins[key]), isPrivateAddress)) {
 			b.forceClusterIP(key, "ingress-nginx keeps this address, and nothing says that a new one would be "+
 				"as private")
 		} else {
@@ -323,14 +324,15 @@ func (b *loadBalancer) readAnnotations(service corev1.Service) map[string]string
 	return kept
 }
 
-func isPrivate(text string) bool {
+func isPrivateAddress(text string) bool {
 	address, err := netip.ParseAddr(text)
-	return err == nil && (address.IsPrivate() || carrierNAT.Contains(address))
+	return err == nil && (address.IsPrivate() || carrierNATRange.Contains(address))
 }
 
-// readSourceRanges converts loadBalancerSourceRanges, for which an EnvoyFleet has no field. Cloud providers also read
-// the ranges from an annotation, but kube-proxy does not. The Gateway therefore checks the ranges too, which works only
-// if Envoy sees the sender's address.
+// readSourceRanges converts loadBalancerSourceRanges. An EnvoyFleet has no such field, so the ranges become a Service
+// annotation, which cloud providers read, but kube-proxy does not. The Gateway's AccessPolicy therefore checks the
+// ranges too. If Envoy does not see the sender's address, that check cannot work, and the Gateways get no load
+// balancer.
 func (b *loadBalancer) readSourceRanges(k *controller, spec corev1.ServiceSpec, annotations map[string]string) {
 	const field = "spec.loadBalancerSourceRanges"
 	list := strings.Join(spec.LoadBalancerSourceRanges, ",")

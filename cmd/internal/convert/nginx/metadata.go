@@ -20,44 +20,44 @@ const (
 	otherController
 )
 
-// controllerWords lists words that occur in the annotation prefixes of Ingress controllers.
-var controllerWords = []string{"ingress", "nginx", "traefik", "haproxy", "konghq", "contour", "apisix", "zalando.org",
+// ingressControllerWords lists words that occur in the annotation prefixes of Ingress controllers.
+var ingressControllerWords = []string{"ingress", "nginx", "traefik", "haproxy", "konghq", "contour", "apisix", "zalando.org",
 	"networking.gke.io", "higress", "pomerium", "tailscale"}
 
-func ownerOf(annotation string) annotationOwner {
+func ownerOfAnnotation(annotation string) annotationOwner {
 	prefix, _, _ := strings.Cut(strings.ToLower(annotation), "/")
 	switch {
 	case strings.HasSuffix(prefix, "cert-manager.io"), annotation == "kubernetes.io/tls-acme":
 		return certManager
 	case strings.HasPrefix(prefix, "external-dns."):
 		return externalDNS
-	case slices.ContainsFunc(controllerWords, func(word string) bool { return strings.Contains(prefix, word) }):
+	case slices.ContainsFunc(ingressControllerWords, func(word string) bool { return strings.Contains(prefix, word) }):
 		return otherController
 	}
 	return unknownOwner
 }
 
-// mayBeForNginx reports whether another controller with the class name nginx may read an annotation. That controller
-// could be F5's NGINX Ingress Controller, or an ingress-nginx that uses the legacy prefix.
-func mayBeForNginx(annotation string) bool {
-	return strings.Contains(strings.ToLower(annotation), "nginx") || strings.HasPrefix(annotation, legacyPrefix)
+// mayBeForOtherNginx reports whether an annotation may be meant for another controller whose class is also called
+// nginx: F5's NGINX Ingress Controller, or an ingress-nginx that uses the legacy annotation prefix.
+func mayBeForOtherNginx(annotation string) bool {
+	return strings.Contains(strings.ToLower(annotation), "nginx") || strings.HasPrefix(annotation, legacyAnnotationPrefix)
 }
 
 // annotationsFor returns the annotations that belong to the given owners.
 func (ing *ingress) annotationsFor(owners ...annotationOwner) map[string]string {
 	out := maps.Clone(ing.otherAnnotations)
-	maps.DeleteFunc(out, func(key, _ string) bool { return !slices.Contains(owners, ownerOf(key)) })
+	maps.DeleteFunc(out, func(key, _ string) bool { return !slices.Contains(owners, ownerOfAnnotation(key)) })
 	return convert.WithoutOwnerKeys(out)
 }
 
 // usesCertManager reports whether cert-manager issues the certificates for the hosts in spec.tls.
 func (ing *ingress) usesCertManager() bool { return len(ing.annotationsFor(certManager)) > 0 }
 
-// addObject adds an object to the output, with the labels of the Ingress and the annotations that belong to the given
-// owners. The object keeps its own annotations.
+// addObject adds an object to the output. The object gets the labels of the Ingress, and the Ingress's annotations for
+// the given tools. The object's own annotations take precedence.
 func (ing *ingress) addObject(u *unstructured.Unstructured, owners ...annotationOwner) {
 	annotations := ing.annotationsFor(owners...)
-	maps.DeleteFunc(annotations, func(key, _ string) bool { return isDNSTarget(key) || isSolverAnnotation(key) })
+	maps.DeleteFunc(annotations, func(key, _ string) bool { return isDNSTargetAnnotation(key) || isSolverAnnotation(key) })
 	if own := u.GetAnnotations(); len(annotations) > 0 {
 		maps.Copy(annotations, own)
 		u.SetAnnotations(annotations)
@@ -72,19 +72,19 @@ func isSolverAnnotation(annotation string) bool {
 		strings.HasPrefix(annotation, "acme.cert-manager.io/http01-ingress-")
 }
 
-const routeSourceNote = "external-dns needs the source gateway-httproute to read it"
+const externalDNSSourceNote = "external-dns needs the source gateway-httproute to read it"
 
 // reportToolAnnotations records verdicts for the annotations of cert-manager and external-dns.
 func (ing *ingress) reportToolAnnotations() {
 	for _, key := range slices.Sorted(maps.Keys(ing.annotationsFor(certManager, externalDNS))) {
 		switch {
-		case isDNSTarget(key):
+		case isDNSTargetAnnotation(key):
 			ing.reportDNSTarget(key)
-		case ownerOf(key) == externalDNS:
-			ing.notes.Different(key, routeSourceNote)
+		case ownerOfAnnotation(key) == externalDNS:
+			ing.notes.Different(key, externalDNSSourceNote)
 		case isSolverAnnotation(key):
 			ing.notes.NoEffect(key, "the solver gatewayHTTPRoute creates a route of its own")
-		case len(ing.listeners) == 0:
+		case len(ing.tlsListeners) == 0:
 			ing.notes.NoEffect(key, "the Ingress has no certificate that an older one does not have")
 		default:
 			ing.notes.Different(key, "it is on the ListenerSet, which cert-manager reads from version 1.20")

@@ -44,18 +44,21 @@ type conversion struct {
 	controller     *controller
 	classes        []*ingressClass
 	gateways       []*gateway
-	skippedByClass map[string]int    // number of Ingresses left out because their class is not known to be served
-	nameCounts     map[string]int    // how often each KIND/NAMESPACE/NAME was requested
-	sharedNames    map[string]string // names of the objects that Ingresses share, by purpose
+	skippedByClass map[string]int // number of Ingresses left out because their class is not known to be served
+	nameCounts     map[string]int // how often each KIND/NAMESPACE/NAME was requested
+	// names of the objects that addOnce has added, by identity and spec; also the idle timeouts of authorization
+	// servers
+	sharedNames map[string]string
 
-	streamSnippetOwner string // an object whose stream-snippet nginx may obey, or ""
+	// the first object with a stream-snippet that nginx may obey, as named in the report; "" if none
+	streamSnippetOwner string
 
 	backendTLS      map[convert.Port]Map // the validation field of each port's BackendTLSPolicy
 	servicePolicies convert.PortPolicies
 }
 
-// ingressClass holds the Ingresses of one class. Classes never share a Gateway, because one of the classes is often
-// internal.
+// ingressClass holds the Ingresses of one class. Classes never share a Gateway, because one class is often internal,
+// and must not become reachable at the address of a public one.
 type ingressClass struct {
 	name       string
 	ingresses  []*ingress // oldest first; the older Ingress wins a conflict
@@ -75,7 +78,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	case ambiguous != nil && (len(all) > 0 || c.hasSkippedServedClass()):
 		return ambiguous
 	}
-	c.reportSkipped(len(all) > 0)
+	c.reportSkippedClasses(len(all) > 0)
 	if len(all) == 0 {
 		return nil
 	}
@@ -104,7 +107,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	for _, ing := range all {
 		ing.reportAnnotations()
 	}
-	c.controller.reportKeys()
+	c.controller.reportConfigMapKeys()
 	return nil
 }
 
@@ -142,7 +145,7 @@ func (c *conversion) readAnnotations(ing *ingress) {
 	for _, s := range ing.servers {
 		for _, l := range s.locationsOf[ing] {
 			l.readRedirectOrRewrite()
-			if _, overflows := s.requestEdits(l).modifier(); overflows {
+			if _, overflows := s.requestEdits(l).modifierSettings(); overflows {
 				ing.deny("headers", "a filter cannot remove so many, so clients could forge some. Set fewer")
 			}
 		}
@@ -173,8 +176,8 @@ func (c *conversion) addOnce(from *convert.Notes, apiVersion, kind, namespace, n
 	return c.sharedNames[key]
 }
 
-// addGrant adds a ReferenceGrant that lets objects of one kind and namespace refer to an object in another namespace.
-func (c *conversion) addGrant(notes *convert.Notes, fromKind, fromNamespace, kind, namespace, name string) {
+// addReferenceGrant adds a ReferenceGrant that lets objects of one kind and namespace refer to an object in another namespace.
+func (c *conversion) addReferenceGrant(notes *convert.Notes, fromKind, fromNamespace, kind, namespace, name string) {
 	if fromNamespace == namespace {
 		return
 	}

@@ -196,7 +196,7 @@ func TestAddressPatternAgreesWithContains(t *testing.T) {
 	for range 500 {
 		base := random.Uint32()
 		prefix := netip.PrefixFrom(address(base), random.IntN(33)).Masked()
-		pattern := regexp.MustCompile("^(?:" + addressPattern([]netip.Prefix{prefix}) + ")$")
+		pattern := regexp.MustCompile("^(?:" + forwardedForPattern([]netip.Prefix{prefix}) + ")$")
 		for range 100 {
 			a := address(base ^ random.Uint32()>>random.IntN(33))
 			if pattern.MatchString(a.String()) != prefix.Contains(a) || pattern.MatchString(a.String()+",1.1.1.1") {

@@ -23,8 +23,9 @@ func escapePath(path string) string {
 	return (&url.URL{Path: path}).EscapedPath()
 }
 
-// orderLocations gives each location a match, so that Fleetgate tries the locations in the same order as nginx: first
-// the regular expressions from snippets, then the other paths from longest to shortest.
+// orderLocations sorts the locations in the order in which nginx tries them: first the regular expressions from
+// snippets, then the other paths from longest to shortest. It gives each location a path match that makes Fleetgate
+// keep this order.
 func (s *server) orderLocations() {
 	slices.SortStableFunc(s.locations, func(a, b *location) int {
 		switch {
@@ -37,13 +38,14 @@ func (s *server) orderLocations() {
 		}
 		return cmp.Or(cmp.Compare(len(b.path), len(a.path)), strings.Compare(b.path, a.path))
 	})
-	// Fleetgate tries regular expressions before all prefixes. If one prefix needs an expression, all prefixes do.
+	// Fleetgate tries regular expressions before all prefixes. If one prefix must become an expression, the others must
+	// too, or that one would overtake the longer prefixes.
 	textual := slices.ContainsFunc(s.locations, func(l *location) bool {
-		return !l.exact && (l.inSnippet || !strings.HasSuffix(l.path, "/") || !plainPath.MatchString(l.path))
+		return !l.exact && (l.fromSnippet || !strings.HasSuffix(l.path, "/") || !plainPath.MatchString(l.path))
 	})
 	for _, l := range s.locations {
 		if l.match == nil {
-			l.match = s.matchOf(l, textual)
+			l.match = s.pathMatchOf(l, textual)
 		}
 		if l.match != nil {
 			s.locationsOf[l.ingress] = append(s.locationsOf[l.ingress], l)
@@ -52,7 +54,7 @@ func (s *server) orderLocations() {
 	s.padExpressions()
 }
 
-func (s *server) matchOf(l *location, textual bool) Map {
+func (s *server) pathMatchOf(l *location, textual bool) Map {
 	switch {
 	case l.path == "/" && (!l.exact || s.usesRegex):
 		return pathMatch("PathPrefix", "/")
@@ -66,9 +68,10 @@ func (s *server) matchOf(l *location, textual bool) Map {
 		return pathMatch("Exact", l.path)
 	}
 	bare := strings.TrimSuffix(l.path, "/")
-	_, taken := s.byKey[locationKey{path: bare}]
-	// nginx redirects the path without the trailing slash, so that path must not fall through to an unprotected route.
-	redirects := strings.HasSuffix(l.originalPath, "/") && !taken && !l.inSnippet
+	_, taken := s.locationsByKey[locationKey{path: bare}]
+	// nginx redirects /a to /a/. The match must therefore cover /a too, or /a could fall through to an unprotected
+	// route.
+	redirects := strings.HasSuffix(l.originalPath, "/") && !taken && !l.fromSnippet
 	if redirects {
 		l.ingress.notes.Different("path "+s.host+l.originalPath, "it also serves "+bare+", which nginx redirects to it")
 	}
@@ -85,7 +88,7 @@ func (s *server) matchOf(l *location, textual bool) Map {
 func (s *server) regexMatchOf(l *location) Map {
 	where := "path " + s.host + l.originalPath
 	if !l.ingress.isSet("use-regex") && !l.ingress.isSet("rewrite-target") {
-		l.ingress.notes.Record(where, verdictBySupport[exact],
+		l.ingress.notes.Record(where, verdictBySupport[supportExact],
 			"it is a regular expression, as another Ingress of the host demands")
 	}
 	pattern, ok := wholePathPattern(l.path)
@@ -147,8 +150,9 @@ func literalPrefix(pattern string) string {
 	return pattern[:end]
 }
 
-// padExpressions appends empty groups to regular expressions where that is needed to keep their order. Fleetgate tries
-// the longest expression first, and breaks ties between routes by age.
+// padExpressions lengthens regular expressions with empty groups, so that Fleetgate tries them in the order of
+// s.locations. Fleetgate tries the longest expression first. Equal lengths are not enough for overlapping paths of
+// different Ingresses, because the older route would win.
 func (s *server) padExpressions() {
 	var next *location
 	for _, l := range slices.Backward(s.locations) {
@@ -180,9 +184,9 @@ var (
 	validReplacement = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@]|%[0-9A-Fa-f]{2}|\$\{[1-9]\})*$`)
 )
 
-// replacePath converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a fixed path, or a
+// convertPathRewrite converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a fixed path, or a
 // RouteFilter if the target uses capture groups.
-func replacePath(path, target string) (fixed string, byGroups *filter, ok bool) {
+func convertPathRewrite(path, target string) (fixed string, byGroups *filter, ok bool) {
 	pattern, ok := wholePathPattern(path)
 	compiled, err := regexp.Compile(pattern)
 	if !ok || err != nil {

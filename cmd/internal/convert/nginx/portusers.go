@@ -19,19 +19,20 @@ type servicePort struct {
 	number             int32
 }
 
-// portUsers maps each Service port to the name of one user that connects to it without a PROXY header. Fleetgate
-// configures that header per port, whereas nginx configures it per stream.
-type portUsers map[servicePort]string
+// nonProxyPortUsers maps each Service port to the name of one Ingress, stream or flag that sends traffic to the port
+// without a PROXY header. Fleetgate configures that header per Service port, whereas nginx configures it per stream, so
+// a stream to such a port cannot send the header.
+type nonProxyPortUsers map[servicePort]string
 
-func (s *stream) port() servicePort {
+func (s *stream) backendServicePort() servicePort {
 	return servicePort{s.backend.Namespace, s.backend.Service, s.backendPort}
 }
 
-func (c *conversion) findPortUsers(all []*ingress, streams []*stream) portUsers {
-	users, k := portUsers{}, c.controller
+func (c *conversion) findNonProxyPortUsers(all []*ingress, streams []*stream) nonProxyPortUsers {
+	users, k := nonProxyPortUsers{}, c.controller
 	for _, s := range streams {
 		if s.protocol == corev1.ProtocolTCP && !s.sendsProxyHeader {
-			users[s.port()] = fmt.Sprint("the entry ", s.listenPort)
+			users[s.backendServicePort()] = fmt.Sprint("the entry ", s.listenPort)
 		}
 	}
 	if to := k.defaultService; to != nil {
@@ -87,8 +88,8 @@ func servicePortOfURL(text, namespace string) (_ servicePort, ok bool) {
 }
 
 // proxyHeaderConflict returns the reason why a stream cannot send its PROXY header, or "".
-func (users portUsers) proxyHeaderConflict(s *stream) string {
-	if user := users[s.port()]; user != "" && s.sendsProxyHeader {
+func (users nonProxyPortUsers) proxyHeaderConflict(s *stream) string {
+	if user := users[s.backendServicePort()]; user != "" && s.sendsProxyHeader {
 		return user + " uses its port without the PROXY header, which all routes to a port get or none. Give it a " +
 			"Service of its own"
 	}

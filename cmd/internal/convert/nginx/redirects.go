@@ -12,10 +12,10 @@ import (
 // filter is a filter of a route rule. It is either a standard Gateway API filter, or a RouteFilter that is created when
 // a rule first uses it.
 type filter struct {
-	standard Map
-	suffix   string      // suffix of the RouteFilter's name
-	spec     Map         // spec of the RouteFilter
-	response headerEdits // headers of the filter's direct response
+	standard        Map
+	nameSuffix      string      // suffix of the RouteFilter's name
+	spec            Map         // spec of the RouteFilter
+	responseHeaders headerEdits // headers of the filter's direct response
 }
 
 func standardFilter(kind, field string, settings Map) filter {
@@ -23,11 +23,11 @@ func standardFilter(kind, field string, settings Map) filter {
 }
 
 func directResponse(suffix string, status int) filter {
-	return filter{suffix: suffix, spec: Map{"directResponse": Map{"status": status}}}
+	return filter{nameSuffix: suffix, spec: Map{"directResponse": Map{"status": status}}}
 }
 
 func regexRewrite(suffix, pattern, replacement string) filter {
-	return filter{suffix: suffix, spec: Map{"regexRewrite": Map{"pattern": pattern, "replacement": replacement}}}
+	return filter{nameSuffix: suffix, spec: Map{"regexRewrite": Map{"pattern": pattern, "replacement": replacement}}}
 }
 
 func redirectFilter(to Map) filter { return standardFilter("RequestRedirect", "requestRedirect", to) }
@@ -36,8 +36,9 @@ func replaceFullPath(path string) Map { return Map{"type": "ReplaceFullPath", "r
 
 var redirectCodes = []int{301, 302, 303, 307, 308}
 
-// readRedirectOrRewrite reads the redirect or the rewrite of a location. Both keep requests away from some paths of the
-// backend, so the Ingress fails closed if they cannot be converted.
+// readRedirectOrRewrite reads the redirect or the rewrite of a location. Either can keep clients from reaching some
+// paths of the backend, so dropping it could expose those paths. If it cannot be converted, the Ingress denies
+// requests.
 func (l *location) readRedirectOrRewrite() {
 	ing := l.ingress
 	if l.backend == nil || l.localReply != nil || l.rewrite != nil {
@@ -76,7 +77,7 @@ func (l *location) readRewrite(target string) (ok bool) {
 		l.localReply = redirectTo(target, 302, l.path)
 		return l.localReply != nil
 	}
-	fixed, byGroups, ok := replacePath(l.path, target)
+	fixed, byGroups, ok := convertPathRewrite(l.path, target)
 	switch {
 	case byGroups != nil:
 		l.rewrite = []filter{*byGroups}
@@ -86,10 +87,10 @@ func (l *location) readRewrite(target string) (ok bool) {
 	return ok
 }
 
-// redirectTo returns the filters that redirect to an nginx URL, or nil if the URL cannot be converted. References such
-// as $1 in the URL refer to the capture groups of the path pattern groupsOf.
+// redirectTo returns the filters that redirect to a URL with nginx variables, or nil if the URL cannot be converted.
+// The last argument is the path pattern whose capture groups $1, $2 and so on refer to, or "".
 func redirectTo(target string, code int, groupsOf string) []filter {
-	if literalValue.MatchString(target) &&
+	if validLiteralValue.MatchString(target) &&
 		(strings.ContainsAny(target, "?#") || !slices.Contains(redirectCodes, code)) {
 		return fixedRedirect(target, code)
 	}
@@ -107,7 +108,7 @@ func redirectTo(target string, code int, groupsOf string) []filter {
 	case keepsPath, groupsOf == "" && strings.Contains(path, "$"):
 		return nil
 	}
-	fixed, byGroups, ok := replacePath(groupsOf, cmp.Or(path, "/"))
+	fixed, byGroups, ok := convertPathRewrite(groupsOf, cmp.Or(path, "/"))
 	switch {
 	case byGroups != nil:
 		return []filter{redirectFilter(to), *byGroups}
@@ -118,11 +119,11 @@ func redirectTo(target string, code int, groupsOf string) []filter {
 	return nil
 }
 
-// fixedRedirect returns a direct response with a verbatim Location header. RequestRedirect cannot set a query or a
-// fragment.
+// fixedRedirect returns a direct response with a verbatim Location header. Unlike a RequestRedirect filter, it can
+// redirect to a URL with a query or a fragment.
 func fixedRedirect(location string, code int) []filter {
 	f := directResponse("redirect", code)
-	f.response = headerEdits{setHeader("Location", location)}
+	f.responseHeaders = headerEdits{setHeader("Location", location)}
 	return []filter{f}
 }
 
@@ -159,7 +160,7 @@ func isHostVariable(host string) bool {
 
 // addAppRoot adds the app-root redirect for "/", which nginx applies before it tries any location.
 func (s *server) addAppRoot() {
-	ing := s.oldestWith("app-root")
+	ing := s.oldestIngressWith("app-root")
 	if ing == nil {
 		return
 	}
@@ -181,9 +182,10 @@ func (s *server) addAppRoot() {
 	s.locations = append(s.locations, l)
 }
 
-// addWWWRedirect adds a server that redirects to s from the same host with "www." added or removed.
+// addWWWRedirect implements from-to-www-redirect. It adds a server for the given server's host with "www." added or
+// removed, which redirects to the original host.
 func (cl *ingressClass) addWWWRedirect(s *server) {
-	ing := s.oldestWith("from-to-www-redirect")
+	ing := s.oldestIngressWith("from-to-www-redirect")
 	if ing == nil || s.primary != s || !ing.boolean("from-to-www-redirect", false) || s.host == "" || s.host[0] == '*' {
 		return
 	}
@@ -199,7 +201,7 @@ func (cl *ingressClass) addWWWRedirect(s *server) {
 	l := &location{locationKey: locationKey{path: "/"}, ingress: ing, originalPath: "/",
 		match:      pathMatch("PathPrefix", "/"),
 		localReply: []filter{redirectFilter(Map{"hostname": s.host, "statusCode": redirectCode(ing.inherited)})}}
-	from.primary, from.byKey[l.locationKey], from.locationsOf[ing] = s, l, []*location{l}
+	from.primary, from.locationsByKey[l.locationKey], from.locationsOf[ing] = s, l, []*location{l}
 	from.onlyRedirects = true
 }
 
@@ -218,10 +220,11 @@ func (s *server) httpsRedirect(l *location) []filter {
 	switch {
 	case s.onlyRedirects:
 		return nil
-	case s.clientTLS.secret != "" || s.passthrough != nil:
-		// HTTP would bypass the client certificate check, or reach a TLS port
+	case s.clientTLS.caSecret != "" || s.passthroughIngress != nil:
+		// Always redirect: plain HTTP would bypass the client certificate check, or reach a backend port that expects
+		// TLS.
 	case l.localReply != nil && (l.backend != nil || !l.isFallback):
-		// nginx sends these replies before it checks the scheme.
+		// nginx sends a location's own redirect or direct response before it would redirect to HTTPS.
 		return nil
 	case !forced && (!wanted || !s.coveredByTLS),
 		slices.ContainsFunc(exempt, func(prefix string) bool { return strings.HasPrefix(l.path, prefix) }):

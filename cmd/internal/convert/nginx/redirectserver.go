@@ -16,13 +16,13 @@ type redirectServer struct {
 	filters []Map
 }
 
-// readRedirectServer reads a server block. It reports whether the block is the snippet's first server, and has only a
-// port and a redirect.
+// readRedirectServer reads a server block of a snippet. It returns false unless the block is the snippet's first server
+// block, and contains only a listen directive and a redirect.
 func (s *snippet) readRedirectServer(d directive) bool {
-	if len(d.block) != 2 || s.server != nil {
+	if len(d.block) != 2 || s.redirectServer != nil {
 		return false
 	}
-	listen, inner := d.block[0], snippet{source: s.source, findings: s.findings}
+	listen, inner := d.block[0], snippet{source: s.source, pendingVerdicts: s.pendingVerdicts}
 	if listen.name != "listen" || len(listen.args) == 0 || d.block[1].name != "return" ||
 		slices.ContainsFunc(listen.args[1:], func(arg string) bool { return arg != "proxy_protocol" }) ||
 		!inner.readDirective(d.block[1], inSnippetLocation) || len(inner.localReply) != 1 ||
@@ -30,24 +30,25 @@ func (s *snippet) readRedirectServer(d directive) bool {
 		return false
 	}
 	port, err := strconv.ParseUint(listen.args[0], 10, 16)
-	s.server = &redirectServer{int32(port), []Map{inner.localReply[0].standard}}
+	s.redirectServer = &redirectServer{int32(port), []Map{inner.localReply[0].standard}}
 	return err == nil
 }
 
 // checkRedirectServer makes the Gateway fail closed unless the redirect server receives port 80 from a load balancer
 // that terminates TLS. The server may be the only thing that keeps plaintext requests from the backends.
 func (k *controller) checkRedirectServer() {
-	if k.httpSnippet.server != nil && !k.balancer.redirectsHTTP() {
+	if k.httpSnippet.redirectServer != nil && !k.balancer.redirectsHTTP() {
 		k.deny("http-snippet", "its server is converted only if the Service sends port 80 to it, and port 443 to "+
 			"nginx's port for HTTP. Add that Service to the input, or write the redirect as a route")
 	}
 }
 
-// writeRedirectServer adds the only route of the Gateway's listener on port 80.
+// writeRedirectServer converts the redirecting server block of http-snippet to an HTTPRoute, which is the only route of
+// the Gateway's listener on port 80.
 func (c *conversion) writeRedirectServer(g *gateway) {
 	if k := c.controller; g.redirectsHTTP {
-		filters := slices.Clone(k.httpSnippet.server.filters)
-		for _, f := range withReplyHeaders(nil, k.response) {
+		filters := slices.Clone(k.httpSnippet.redirectServer.filters)
+		for _, f := range withReplyHeaders(nil, k.responseHeaderEdits) {
 			filters = append(filters, f.standard)
 		}
 		c.addOnce(k.notes, convert.GatewayAPI, "HTTPRoute", g.namespace, g.name+"-redirect", Map{

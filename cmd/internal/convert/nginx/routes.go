@@ -8,14 +8,16 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// routeDraft holds the rules for a set of hostnames. The rules may need several routes.
+// routeDraft holds the rules for a set of hostnames, before they are written. It becomes several routes if the rules do
+// not fit into one.
 type routeDraft struct {
 	kind, suffix  string
 	parents       []Map
 	hostnames     []string // nil matches all other hosts
-	rules         [][]Map  // the rules of each route
-	hiddenFromDNS bool     // external-dns must skip the routes, because another route has the host's target
-	hasBackends   bool     // some rule forwards requests, so the TrafficPolicy of the Ingress applies
+	rulesPerRoute [][]Map  // the rules of each route
+	// external-dns must skip these routes, because it gets the host's DNS target through another route
+	hiddenFromDNS bool
+	hasBackends   bool // some rule forwards requests, so the TrafficPolicy of the Ingress applies
 }
 
 // routeDrafts collects the drafts of an Ingress. Hosts with the same parents and rules share a draft.
@@ -25,11 +27,11 @@ type routeDrafts struct {
 }
 
 func (d *routeDrafts) add(host string, one routeDraft) {
-	if len(one.rules) == 0 {
+	if len(one.rulesPerRoute) == 0 {
 		return
 	}
 	key := fingerprint([]any{one, host == ""})
-	if d.byKey[key] == nil || len(d.byKey[key].hostnames) == maxHostnames {
+	if d.byKey[key] == nil || len(d.byKey[key].hostnames) == maxHostnamesPerRoute {
 		d.byKey[key], d.all = &one, append(d.all, &one)
 	}
 	if host != "" {
@@ -38,7 +40,7 @@ func (d *routeDrafts) add(host string, one routeDraft) {
 }
 
 func (ing *ingress) routeKind() string {
-	if ing.grpc {
+	if ing.usesGRPCRoute {
 		return "GRPCRoute"
 	}
 	return "HTTPRoute"
@@ -53,45 +55,45 @@ func (c *conversion) writeIngress(ing *ingress) {
 	}
 	if len(ing.denials) > 0 {
 		ing.denyPolicyName = c.uniqueName("AccessPolicy", ing.namespace, ing.name, "review")
-		if !slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthrough == ing }) ||
-			slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthrough == nil }) {
+		if !slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthroughIngress == ing }) ||
+			slices.ContainsFunc(ing.servers, func(s *server) bool { return s.passthroughIngress == nil }) {
 			ing.notes.Deny(ing.namespace, ing.denyPolicyName, ing.whyDenied())
 		}
 	}
 	ing.writeListenerSets()
 	d := &routeDrafts{byKey: map[string]*routeDraft{}}
 	for _, s := range ing.servers {
-		c.draftHost(ing, s, d)
+		c.draftRoutesForHost(ing, s, d)
 	}
 	c.writeRoutes(ing, d.all)
 	ing.notes.Exact("spec.rules")
 	ing.reportToolAnnotations()
 }
 
-// draftHost drafts the routes of an Ingress for one host. If HTTP and HTTPS have the same rules, one route serves both.
-func (c *conversion) draftHost(ing *ingress, s *server, d *routeDrafts) {
+// draftRoutesForHost drafts the routes of an Ingress for one host. If HTTP and HTTPS have the same rules, one route serves both.
+func (c *conversion) draftRoutesForHost(ing *ingress, s *server, d *routeDrafts) {
 	http := routeDraft{parents: s.gateway.httpParentRefs(ing)}
-	if s.http != nil {
-		http.parents = []Map{s.http.parentRef(ing)}
+	if s.httpListener != nil {
+		http.parents = []Map{s.httpListener.parentRef(ing)}
 	}
 	var served, plain []rule
 	for _, l := range s.locationsOf[ing] {
-		if s.passthrough == nil && s.https != nil {
+		if s.passthroughIngress == nil && s.httpsListener != nil {
 			served = append(served, c.rulesOf(s, l, nil, true)...)
 		}
 		plain = append(plain, c.plaintextRules(s, l)...)
 	}
 	switch {
-	case s.passthrough == ing:
+	case s.passthroughIngress == ing:
 		c.draftPassthrough(ing, s, d)
 		fallthrough
-	case s.https == nil || s.passthrough != nil:
+	case s.httpsListener == nil || s.passthroughIngress != nil:
 		d.addRules(s.host, http, plain)
-	case s.http != nil || !slices.EqualFunc(served, plain, sameRule):
-		d.addRules(s.host, routeDraft{parents: []Map{s.https.parentRef(ing)}, hiddenFromDNS: s.http != nil}, served)
+	case s.httpListener != nil || !slices.EqualFunc(served, plain, sameRule):
+		d.addRules(s.host, routeDraft{parents: []Map{s.httpsListener.parentRef(ing)}, hiddenFromDNS: s.httpListener != nil}, served)
 		d.addRules(s.host, routeDraft{parents: http.parents, suffix: "http"}, plain)
 	default:
-		d.addRules(s.host, routeDraft{parents: append(http.parents, s.https.parentRef(ing))}, served)
+		d.addRules(s.host, routeDraft{parents: append(http.parents, s.httpsListener.parentRef(ing))}, served)
 	}
 }
 
@@ -101,8 +103,8 @@ func (c *conversion) plaintextRules(s *server, l *location) (out []rule) {
 	if filters == nil {
 		return c.rulesOf(s, l, nil, false)
 	}
-	if c.controller.canInferHTTPS() && s.passthrough == nil && s.clientTLS.secret == "" {
-		out = c.rulesOf(s, l, headerIs("X-Forwarded-Proto", "https"), false)
+	if c.controller.canInferHTTPS() && s.passthroughIngress == nil && s.clientTLS.caSecret == "" {
+		out = c.rulesOf(s, l, headerNameValue("X-Forwarded-Proto", "https"), false)
 	}
 	filters = withReplyHeaders(filters, s.responseEdits(l, false))
 	return append(out, rule{location: l, action: Map{"filters": c.ruleFilters(l.ingress, filters)}})
@@ -125,7 +127,7 @@ func (d *routeDrafts) addRules(host string, one routeDraft, rules []rule) {
 		byKind[kind] = append(byKind[kind], r)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
-		one.kind, one.rules, one.hasBackends = kind, packRules(kind, byKind[kind]), forwards[kind]
+		one.kind, one.rulesPerRoute, one.hasBackends = kind, packRules(kind, byKind[kind]), forwards[kind]
 		d.add(host, one)
 	}
 }
@@ -133,7 +135,7 @@ func (d *routeDrafts) addRules(host string, one routeDraft, rules []rule) {
 // checkPassthrough makes TLS passthrough fail closed on a host with access restrictions. ingress-nginx enforces the
 // restrictions if it runs without --enable-ssl-passthrough, but a TLSRoute cannot enforce them.
 func (s *server) checkPassthrough(ing *ingress) {
-	if s.passthrough != ing {
+	if s.passthroughIngress != ing {
 		return
 	}
 	if ing.controller.blocklists != nil {
@@ -141,7 +143,7 @@ func (s *server) checkPassthrough(ing *ingress) {
 			"block-referers. Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {
-		if len(other.denials) > 0 || len(other.access.authMethods) > 0 || s.clientTLS.secret != "" ||
+		if len(other.denials) > 0 || len(other.access.authMethods) > 0 || s.clientTLS.caSecret != "" ||
 			s.hasSnippetReply() || other != ing && other.access.addresses != nil {
 			ing.deny("ssl-passthrough", other.object.String()+" restricts the host, but an L4 route has no "+
 				"authentication and no paths. Remove one or the other")
@@ -151,7 +153,7 @@ func (s *server) checkPassthrough(ing *ingress) {
 }
 
 func (c *conversion) draftPassthrough(ing *ingress, s *server, d *routeDrafts) {
-	backend := s.byKey[locationKey{path: "/"}].backend
+	backend := s.locationsByKey[locationKey{path: "/"}].backend
 	_, port := c.lookupService(ing.namespace, backend)
 	if port.Port == 0 && backend.Port.Number == 0 {
 		ing.markLost("Service "+backend.Name, "routes name ports by number. Add the Service to the input")
@@ -160,17 +162,17 @@ func (c *conversion) draftPassthrough(ing *ingress, s *server, d *routeDrafts) {
 	if port.Port == 0 {
 		port.Port = backend.Port.Number
 	}
-	d.add(s.host, routeDraft{kind: "TLSRoute", parents: []Map{s.https.parentRef(ing)}, hiddenFromDNS: s.http != nil,
-		rules: [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
+	d.add(s.host, routeDraft{kind: "TLSRoute", parents: []Map{s.httpsListener.parentRef(ing)}, hiddenFromDNS: s.httpListener != nil,
+		rulesPerRoute: [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
 }
 
-// maxTargets is the most targetRefs that a policy may have.
-const maxTargets = 16
+// maxPolicyTargets is the most targetRefs that a policy may have.
+const maxPolicyTargets = 16
 
 func (c *conversion) writeRoutes(ing *ingress, all []*routeDraft) {
 	var forwarding []Map
 	for _, d := range all {
-		for _, rules := range d.rules {
+		for _, rules := range d.rulesPerRoute {
 			name := c.uniqueName(d.kind, ing.namespace, ing.name, d.suffix)
 			spec := Map{"parentRefs": d.parents, "rules": rules}
 			if d.hostnames != nil {
@@ -189,7 +191,7 @@ func (c *conversion) writeRoutes(ing *ingress, all []*routeDraft) {
 			ing.addObject(route, annotationOwnersOf(d)...)
 		}
 	}
-	for targets := range slices.Chunk(forwarding, maxTargets) {
+	for targets := range slices.Chunk(forwarding, maxPolicyTargets) {
 		if spec := maps.Clone(ing.traffic.policy); len(spec) > 0 {
 			spec["targetRefs"] = targets
 			ing.addObject(convert.New(convert.FleetgateAPI, "TrafficPolicy", ing.namespace,
@@ -198,8 +200,9 @@ func (c *conversion) writeRoutes(ing *ingress, all []*routeDraft) {
 	}
 }
 
-// annotationOwnersOf returns the tools whose annotations are copied to a route. Additional routes get only the
-// external-dns annotations, so that dashboards list each application once.
+// annotationOwnersOf returns the tools whose annotations are copied from the Ingress to a draft's routes. A secondary
+// route, which has a name suffix such as "http", gets only the annotations of external-dns. Dashboards that discover
+// applications by annotation then list each application once.
 func annotationOwnersOf(d *routeDraft) []annotationOwner {
 	if d.suffix != "" {
 		return []annotationOwner{externalDNS}
@@ -207,8 +210,8 @@ func annotationOwnersOf(d *routeDraft) []annotationOwner {
 	return []annotationOwner{externalDNS, unknownOwner}
 }
 
-// protectTLSRoute adds the AccessPolicy for a TLSRoute. A TLSRoute rule cannot refer to a policy, so the policy comes
-// before the route in the output.
+// protectTLSRoute adds the AccessPolicy for a TLSRoute. A TLSRoute rule cannot name a policy, and so cannot fail closed
+// while the policy is missing. The policy therefore comes before the route in the output, so that it is applied first.
 func (c *conversion) protectTLSRoute(ing *ingress, route Map) {
 	switch {
 	case len(ing.denials) > 0:

@@ -8,22 +8,22 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// rule is a route rule with a single match. Among the rules of one location, Fleetgate prefers a rule with a method,
-// then the rule with the most headers, and then the earliest rule. Every combination of conditions therefore gets its
-// own rule, in order of precedence.
+// rule is a route rule with a single match. Among the rules of one location, Fleetgate prefers a rule that matches a
+// method, then the rule with the most header matches, and then the earliest rule. A request gets only one rule, so the
+// converter writes a rule for every combination of conditions, in order of precedence.
 type rule struct {
 	location *location
 	method   string
 	headers  []Map
-	action   Map // the other fields of the rule
+	action   Map // the fields of the rule other than matches, such as filters and backendRefs
 }
 
 func nonNilHeaders(all ...Map) []Map {
 	return slices.DeleteFunc(all, func(header Map) bool { return header == nil })
 }
 
-// rulesOf returns the rules that serve a location. If only is not nil, every rule also requires that header match.
-// secure means that the rules are for a listener that terminates TLS.
+// rulesOf returns the rules that serve a location. If a header match is given, every rule also requires it. The last
+// argument is true if the rules are for a listener that terminates TLS.
 func (c *conversion) rulesOf(s *server, l *location, only Map, secure bool) (out []rule) {
 	response := s.responseEdits(l, secure)
 	answer := func(filters []filter, header Map) {
@@ -41,7 +41,7 @@ func (c *conversion) rulesOf(s *server, l *location, only Map, secure bool) (out
 			out = append(out, r)
 		}
 	}
-	answer(wrongSubject, headerMatches(certificateHeader, ".+"))
+	answer(wrongSubject, headerRegexMatch(clientCertHeaderName, ".+"))
 	answer(noCertificate, nil)
 	return out
 }
@@ -51,7 +51,7 @@ func (c *conversion) rulesOf(s *server, l *location, only Map, secure bool) (out
 func withReplyHeaders(filters []filter, response headerEdits) []filter {
 	var all headerEdits
 	for _, f := range filters {
-		all = append(all, f.response...)
+		all = append(all, f.responseHeaders...)
 	}
 	all = append(all, slices.DeleteFunc(slices.Clone(response),
 		func(e headerEdit) bool { return e.action == actionHide })...)
@@ -59,15 +59,15 @@ func withReplyHeaders(filters []filter, response headerEdits) []filter {
 }
 
 func (c *conversion) forwardingRules(s *server, l *location, response headerEdits) (out []rule) {
-	ing, choices, sticky := l.ingress, []canarySplit{{main: 1}}, ""
+	ing, choices, sticky := l.ingress, []canarySplit{{mainWeight: 1}}, ""
 	if l.canary != nil {
-		sticky = l.canary.stickyCookie(ing)
+		sticky = l.canary.stickyCookieName(ing)
 		choices = l.canary.splits(sticky)
 	}
 	shared := c.ruleFilters(ing, s.forwardingFilters(l, response))
 	for _, g := range c.policySetsFor(l) {
 		var filters []Map
-		for _, name := range g.policies {
+		for _, name := range g.policyNames {
 			filters = append(filters, convert.ExtensionRef("AccessPolicy", name))
 		}
 		for _, ch := range choices {
@@ -81,19 +81,20 @@ func (c *conversion) forwardingRules(s *server, l *location, response headerEdit
 			if ing.traffic.usesPersistence {
 				action["sessionPersistence"] = sessionPersistence(l)
 			}
-			out = append(out, rule{location: l, headers: nonNilHeaders(g.header, ch.header), action: action})
+			out = append(out, rule{location: l, headers: nonNilHeaders(g.headerMatch, ch.headerMatch), action: action})
 		}
 	}
 	return withRetry(ing, out)
 }
 
-// withRetry adds the retry policy. Like nginx, it does not repeat a POST or a PATCH after a response.
+// withRetry adds the retry policy of the Ingress to the rules. As in nginx, a POST or a PATCH is not retried after an
+// error status, so these methods get extra rules without status codes.
 func withRetry(ing *ingress, rules []rule) (out []rule) {
 	retry := ing.traffic.retry
 	if retry == nil {
 		return rules
 	}
-	if ing.grpc {
+	if ing.usesGRPCRoute {
 		ing.markLost("proxy-next-upstream", "a GRPCRoute has no retries. Retry in the clients")
 		return rules
 	}
@@ -112,8 +113,8 @@ func withRetry(ing *ingress, rules []rule) (out []rule) {
 func (s *server) forwardingFilters(l *location, response headerEdits) []filter {
 	ing, t := l.ingress, l.ingress.traffic
 	filters := slices.Clone(l.rewrite)
-	if t.host != "" {
-		settings := Map{"hostname": t.host}
+	if t.upstreamHost != "" {
+		settings := Map{"hostname": t.upstreamHost}
 		if len(filters) > 0 && filters[0].standard != nil {
 			maps.Copy(settings, filters[0].standard["urlRewrite"].(Map))
 			filters = nil
@@ -122,11 +123,11 @@ func (s *server) forwardingFilters(l *location, response headerEdits) []filter {
 	}
 	filters = slices.Concat(filters, s.requestEdits(l).filters("Request"), response.filters("Response"))
 	if t.cors != nil {
-		response.reportPreflights()
+		response.reportMissingInPreflights()
 	}
 	switch {
-	case t.cors != nil && ing.grpc:
-		filters = append(filters, filter{suffix: "cors", spec: Map{"cors": t.cors}})
+	case t.cors != nil && ing.usesGRPCRoute:
+		filters = append(filters, filter{nameSuffix: "cors", spec: Map{"cors": t.cors}})
 	case t.cors != nil:
 		filters = append(filters, standardFilter("CORS", "cors", t.cors))
 	}
@@ -142,7 +143,7 @@ func (c *conversion) ruleFilters(ing *ingress, filters []filter) (out []Map) {
 	for _, f := range filters {
 		if f.standard == nil {
 			name := c.addOnce(ing.notes, convert.FleetgateAPI, "RouteFilter", ing.namespace,
-				ing.name+"-"+f.suffix, f.spec)
+				ing.name+"-"+f.nameSuffix, f.spec)
 			f.standard = convert.ExtensionRef("RouteFilter", name)
 		}
 		out = append(out, f.standard)
@@ -150,7 +151,8 @@ func (c *conversion) ruleFilters(ing *ingress, filters []filter) (out []Map) {
 	return out
 }
 
-// backendRefs returns the backends of a canary split. If sticky is not "", each backend sets the cookie with that name.
+// backendRefs returns the backends of a canary split. If a cookie name is given, each backend's responses set that
+// cookie, which pins the session to the backend.
 func (c *conversion) backendRefs(l *location, ch canarySplit, sticky string) (refs []Map) {
 	ing := l.ingress
 	add := func(ref Map, weight int, chosen string) {
@@ -158,19 +160,19 @@ func (c *conversion) backendRefs(l *location, ch canarySplit, sticky string) (re
 			return
 		}
 		refs = append(refs, ref)
-		if ch.main > 0 && ch.canary > 0 {
+		if ch.mainWeight > 0 && ch.canaryWeight > 0 {
 			ref["weight"] = weight
 		}
 		if sticky != "" {
 			ref["filters"] = []Map{standardFilter("ResponseHeaderModifier", "responseHeaderModifier",
-				Map{"add": []Map{headerIs("Set-Cookie", sticky+"="+chosen+"; Path=/; HttpOnly")}}).standard}
+				Map{"add": []Map{headerNameValue("Set-Cookie", sticky+"="+chosen+"; Path=/; HttpOnly")}}).standard}
 		}
 	}
-	if ch.main > 0 {
-		add(c.backendRef(ing, cmp.Or(l.namespace, ing.namespace), l.backend, ing.routeKind()), ch.main, "never")
+	if ch.mainWeight > 0 {
+		add(c.backendRef(ing, cmp.Or(l.backendNamespace, ing.namespace), l.backend, ing.routeKind()), ch.mainWeight, "never")
 	}
-	if ch.canary > 0 {
-		add(c.backendRef(ing, l.canary.ingress.namespace, l.canary.backend, ing.routeKind()), ch.canary, "always")
+	if ch.canaryWeight > 0 {
+		add(c.backendRef(ing, l.canary.ingress.namespace, l.canary.backend, ing.routeKind()), ch.canaryWeight, "always")
 	}
 	return refs
 }
@@ -194,12 +196,12 @@ func (r rule) match(kind string) Map {
 	return match
 }
 
-// Limits of one route. A route also has a budget for regular expressions, so maxMatches is below the API's limit of
-// 128.
+// Limits of one route. maxMatchesPerRoute is below the Gateway API's limit of 128, because Fleetgate also limits the
+// regular expressions of a route, and every match may use some.
 const (
-	maxHostnames = 16
-	maxRules     = 16
-	maxMatches   = 64
+	maxHostnamesPerRoute = 16
+	maxRulesPerRoute     = 16
+	maxMatchesPerRoute   = 64
 )
 
 // packRules merges adjacent rules that have the same action, and divides the result among as many routes as needed.
@@ -208,7 +210,7 @@ func packRules(kind string, rules []rule) (routes [][]Map) {
 	matches, last := 0, ""
 	for _, r := range rules {
 		action := fingerprint(r.action)
-		if matches == maxMatches || action != last && len(route) == maxRules {
+		if matches == maxMatchesPerRoute || action != last && len(route) == maxRulesPerRoute {
 			routes, route, matches, last = append(routes, route), nil, 0, ""
 		}
 		if action != last {

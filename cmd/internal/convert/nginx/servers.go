@@ -12,22 +12,23 @@ import (
 
 // server models nginx's server block for one host.
 type server struct {
-	host          string // "" for the catch-all server
-	ingresses     []*ingress
-	locations     []*location
-	locationsOf   map[*ingress][]*location // in the order in which they are tried
-	byKey         map[locationKey]*location
-	primary       *server // the target of an alias or a redirect, or else this server
-	usesRegex     bool    // all paths are regular expressions
-	onlyRedirects bool    // the server only redirects to primary, adding or removing "www."
-	passthrough   *ingress
-	response      headerEdits // response header edits from server-snippets
+	host           string // "" for the catch-all server
+	ingresses      []*ingress
+	locations      []*location
+	locationsOf    map[*ingress][]*location // in the order in which they are tried
+	locationsByKey map[locationKey]*location
+	// the server of which this one is an alias, or to which it redirects; otherwise this server itself
+	primary             *server
+	usesRegex           bool // all paths are regular expressions
+	onlyRedirects       bool // the server only redirects to primary, adding or removing "www."
+	passthroughIngress  *ingress
+	responseHeaderEdits headerEdits // response header edits from server-snippets
 
-	gateway      *gateway
-	clientTLS    clientTLS
-	https        *listener // nil if the host is served only over HTTP
-	http         *listener // nil if the Gateway's own listener on port 80 serves the host
-	coveredByTLS bool      // spec.tls covers the host, so ssl-redirect applies
+	gateway       *gateway
+	clientTLS     clientTLS
+	httpsListener *listener // nil if the host is served only over HTTP
+	httpListener  *listener // nil if the Gateway's own listener on port 80 serves the host
+	coveredByTLS  bool      // spec.tls covers the host, so ssl-redirect applies
 }
 
 // locationKey identifies a location. Unless exact is set, nginx matches path as a string prefix of the request's path,
@@ -41,10 +42,10 @@ type locationKey struct {
 // paths below it.
 type location struct {
 	locationKey
-	ingress      *ingress
-	originalPath string                              // the path as written in the Ingress
-	backend      *networkingv1.IngressServiceBackend // nil if the location only sends a local reply
-	namespace    string                              // the backend's namespace; "" if the same as the Ingress's
+	ingress          *ingress
+	originalPath     string                              // the path as written in the Ingress
+	backend          *networkingv1.IngressServiceBackend // nil if the location only sends a local reply
+	backendNamespace string                              // the backend's namespace; "" if the same as the Ingress's
 	// isFallback marks a catch-all location, such as the default backend's. If its Ingress has no rules, the path is
 	// not rewritten.
 	isFallback  bool
@@ -54,15 +55,15 @@ type location struct {
 	canary      *canary
 	forcesRegex bool // the location makes all paths of its server regular expressions
 
-	inSnippet  bool        // a server-snippet declares the location, so no annotation applies
-	triedFirst bool        // a regular expression from a snippet, which nginx tries before the paths of Ingresses
-	response   headerEdits // response header edits of a location from a snippet
+	fromSnippet         bool        // a server-snippet declares the location, so no annotation applies
+	triedFirst          bool        // a regular expression from a snippet, which nginx tries before the paths of Ingresses
+	responseHeaderEdits headerEdits // response header edits of a location from a snippet
 }
 
 func (cl *ingressClass) ensureServer(host string, ing *ingress) *server {
 	s := cl.servers[host]
 	if s == nil {
-		s = &server{host: host, locationsOf: map[*ingress][]*location{}, byKey: map[locationKey]*location{}}
+		s = &server{host: host, locationsOf: map[*ingress][]*location{}, locationsByKey: map[locationKey]*location{}}
 		s.primary, cl.servers[host], cl.serverList = s, s, append(cl.serverList, s)
 	}
 	if n := len(s.ingresses); n == 0 || s.ingresses[n-1] != ing {
@@ -71,7 +72,8 @@ func (cl *ingressClass) ensureServer(host string, ing *ingress) *server {
 	return s
 }
 
-// buildServers builds the servers of the class. global is the server-snippet of the ConfigMap.
+// buildServers builds the nginx servers of the class. The argument is the ConfigMap's server-snippet, which applies to
+// all of them.
 func (cl *ingressClass) buildServers(global snippet) {
 	main := slices.DeleteFunc(slices.Clone(cl.ingresses), (*ingress).isCanary)
 	for _, ing := range main {
@@ -150,20 +152,21 @@ func (s *server) addPath(ing *ingress, p networkingv1.HTTPIngressPath) {
 	}
 }
 
-// addLocation adds a location, unless an older Ingress already has it. implied marks the exact half of a Prefix path,
-// which yields to a path that is written as Exact.
+// addLocation adds a location, unless an older Ingress already has it. A Prefix path such as /a yields two locations: a
+// prefix for /a/, and an exact one for /a. The last argument is true for the latter, which gives way to a path with the
+// pathType Exact.
 func (s *server) addLocation(l *location, implied bool) {
-	first := s.byKey[l.locationKey]
+	first := s.locationsByKey[l.locationKey]
 	switch {
 	case first == nil:
-		s.byKey[l.locationKey], s.locations = l, append(s.locations, l)
+		s.locationsByKey[l.locationKey], s.locations = l, append(s.locations, l)
 	case implied:
 	case first.exact && s.prefixSibling(first) != nil:
 		*first = *l
 	case first.ingress != l.ingress:
 		where := "path " + s.host + l.originalPath
 		l.ingress.notes.NoEffect(where, first.ingress.object.String()+" has it too, and comes first")
-		if first.ingress.isAgeUnknown(l.ingress) && !sameRestrictions(first.ingress, l.ingress) {
+		if first.ingress.isRelativeAgeUnknown(l.ingress) && !sameRestrictions(first.ingress, l.ingress) {
 			first.ingress.deny(where, fmt.Sprintf("%s has it too, with other restrictions, and the older one is "+
 				"unknown. Remove one, or convert the cluster", l.ingress.object))
 		}
@@ -176,7 +179,7 @@ func (s *server) prefixSibling(l *location) *location {
 	if l.exact {
 		key = locationKey{path: strings.TrimSuffix(l.originalPath, "/") + "/"}
 	}
-	if other := s.byKey[key]; other != nil && other.backend == l.backend {
+	if other := s.locationsByKey[key]; other != nil && other.backend == l.backend {
 		return other
 	}
 	return nil
@@ -194,7 +197,7 @@ func (cl *ingressClass) addDefaultBackend(ing *ingress) {
 	used := false
 	for _, s := range ing.servers {
 		root := locationKey{path: "/"}
-		if s.byKey[root] == nil && (len(ing.spec.Rules) == 0 || s.ingresses[0] == ing && s.host != "") {
+		if s.locationsByKey[root] == nil && (len(ing.spec.Rules) == 0 || s.ingresses[0] == ing && s.host != "") {
 			s.addLocation(&location{locationKey: root, ingress: ing, originalPath: "/", isFallback: true,
 				backend: ing.spec.DefaultBackend.Service}, false)
 			used = true
@@ -207,8 +210,8 @@ func (cl *ingressClass) addDefaultBackend(ing *ingress) {
 	}
 }
 
-// oldestWith returns the oldest Ingress of the host that has an annotation, or nil.
-func (s *server) oldestWith(annotation string) *ingress {
+// oldestIngressWith returns the oldest Ingress of the host that has an annotation, or nil.
+func (s *server) oldestIngressWith(annotation string) *ingress {
 	for _, ing := range s.primary.ingresses {
 		if ing.isSet(annotation) {
 			return ing
@@ -218,7 +221,7 @@ func (s *server) oldestWith(annotation string) *ingress {
 }
 
 func (cl *ingressClass) addAliases(s *server) {
-	ing := s.oldestWith("server-alias")
+	ing := s.oldestIngressWith("server-alias")
 	if ing == nil {
 		return
 	}
@@ -237,20 +240,20 @@ func (cl *ingressClass) addAliases(s *server) {
 	}
 }
 
-// addNotFoundFallback answers 404 for the paths that a host lacks. nginx chooses the host first and stays with it. The
-// Gateway API would fall through to wildcard routes, or to routes without a hostname, such as the default Service's
-// route.
+// addNotFoundFallback adds a location that answers 404 for the paths that a host lacks. Once nginx has chosen a host's
+// server, it never tries another. In the Gateway API, such requests would fall through to wildcard routes, or to routes
+// without a hostname, such as the default Service's route.
 func (cl *ingressClass) addNotFoundFallback(s *server) {
 	root := locationKey{path: "/"}
 	ing := s.ingresses[0]
 	covered := ing.controller.defaultService != nil ||
 		slices.ContainsFunc(coveringHostnames(s.host)[1:], func(host string) bool { return cl.servers[host] != nil })
-	if s.host == "" || s.byKey[root] != nil || !covered {
+	if s.host == "" || s.locationsByKey[root] != nil || !covered {
 		return
 	}
 	l := &location{locationKey: root, ingress: ing, originalPath: "/", match: pathMatch("PathPrefix", "/"),
 		localReply: []filter{directResponse("not-found", 404)}, isFallback: true}
-	s.byKey[root], s.locationsOf[ing] = l, append(s.locationsOf[ing], l)
+	s.locationsByKey[root], s.locationsOf[ing] = l, append(s.locationsOf[ing], l)
 }
 
 // coveringHostnames returns the hostnames that match a host, most specific first: the host itself, its wildcards, and
@@ -263,8 +266,8 @@ func coveringHostnames(host string) []string {
 	return append(all, "")
 }
 
-// hostWideAnnotations lists the name prefixes of the annotations that restrict all paths of a host.
-var hostWideAnnotations = []string{"server-snippet", "auth-tls-", "ssl-ciphers"}
+// hostWideAnnotationPrefixes lists the name prefixes of the annotations that restrict all paths of a host.
+var hostWideAnnotationPrefixes = []string{"server-snippet", "auth-tls-", "ssl-ciphers"}
 
 // propagateDenials makes all Ingresses of a host fail closed if one of them has a host-wide restriction that is not
 // converted.
@@ -273,7 +276,7 @@ func (cl *ingressClass) propagateDenials() {
 		s.denyGRPCBypass()
 		i := slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
 			return slices.ContainsFunc(ing.denials, func(key string) bool {
-				return slices.ContainsFunc(hostWideAnnotations,
+				return slices.ContainsFunc(hostWideAnnotationPrefixes,
 					func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 			})
 		})
@@ -286,9 +289,9 @@ func (cl *ingressClass) propagateDenials() {
 	}
 }
 
-// denyGRPCBypass makes an Ingress fail closed if its requests could bypass the restrictions of another path to the same
-// Service. A GRPCRoute is tried before all HTTPRoutes of its host, and requests that are not gRPC fall through to the
-// HTTPRoutes.
+// denyGRPCBypass makes an Ingress deny requests if they could bypass the restrictions of another Ingress with the same
+// host and Service. That can happen if only one of the two becomes a GRPCRoute: a GRPCRoute is tried before all
+// HTTPRoutes of its host, and requests that are not gRPC fall through to the HTTPRoutes.
 func (s *server) denyGRPCBypass() {
 	type use struct {
 		namespace, service string
@@ -297,14 +300,14 @@ func (s *server) denyGRPCBypass() {
 	restricted := map[use]*ingress{}
 	for _, l := range s.locations {
 		if l.backend != nil && len(l.ingress.restrictions()) > 0 {
-			restricted[use{l.ingress.namespace, l.backend.Name, l.ingress.grpc}] = l.ingress
+			restricted[use{l.ingress.namespace, l.backend.Name, l.ingress.usesGRPCRoute}] = l.ingress
 		}
 	}
 	for _, l := range s.locations {
 		if l.backend == nil {
 			continue
 		}
-		other := restricted[use{l.ingress.namespace, l.backend.Name, !l.ingress.grpc}]
+		other := restricted[use{l.ingress.namespace, l.backend.Name, !l.ingress.usesGRPCRoute}]
 		if other != nil && !sameRestrictions(l.ingress, other) {
 			l.ingress.deny("Service "+l.backend.Name, "with a GRPCRoute, requests could get past the restrictions of "+
 				other.object.String()+". Set appProtocol: kubernetes.io/h2c in the Service, and convert again")

@@ -12,14 +12,14 @@ import (
 
 // snippetLocation is a location that a server-snippet declares. It responds without a backend.
 type snippetLocation struct {
-	modifier, path string
-	localReply     []filter
-	response       headerEdits
+	modifier, path      string
+	localReply          []filter
+	responseHeaderEdits headerEdits
 }
 
-// unreservedPath matches paths that consist of the characters that Envoy decodes, and of slashes, which Envoy does not
-// forward in encoded form. A client could percent-encode any other character, and so bypass a location that nginx
-// matches against the decoded path.
+// unreservedPath matches the paths that a client cannot disguise by percent-encoding: Envoy decodes their characters
+// before it matches routes, and does not forward encoded slashes. Any other character stays encoded in Envoy, so a
+// client could encode it to bypass a location that nginx matches against the decoded path.
 var unreservedPath = regexp.MustCompile(`^[-A-Za-z0-9._~/]*$`)
 
 func (s *snippet) readLocation(d directive) error {
@@ -33,16 +33,16 @@ func (s *snippet) readLocation(d directive) error {
 		func(m string) bool { return strings.HasPrefix(l.path, m) }); i >= 0 {
 		l.modifier, l.path = locationModifiers[i], l.path[len(locationModifiers[i]):]
 	}
-	inner := snippet{source: s.source, key: s.key, findings: s.findings, declaredLocation: l}
+	inner := snippet{source: s.source, sourceKey: s.sourceKey, pendingVerdicts: s.pendingVerdicts, declaredLocation: l}
 	if err := inner.read(d.block, inSnippetLocation); err != nil {
 		return err
 	}
 	if inner.localReply == nil {
 		inner.localReply = []filter{directResponse("not-found", 404)}
-		s.addFinding(convert.Different, "a location without proxy_pass reaches no backend, and nginx looks for a "+
+		s.addPendingVerdict(convert.Different, "a location without proxy_pass reaches no backend, and nginx looks for a "+
 			"file. It answers 404: remove it if that was not meant")
 	}
-	l.localReply, l.response = inner.localReply, inner.response
+	l.localReply, l.responseHeaderEdits = inner.localReply, inner.responseHeaderEdits
 	if !l.isConvertible() || slices.ContainsFunc(s.locations, l.conflictsWith) {
 		return errors.New("it has a location whose path a route cannot match in the same way")
 	}
@@ -71,7 +71,8 @@ func (l snippetLocation) conflictsWith(other snippetLocation) bool {
 }
 
 // needsDecoding reports whether a regular expression requires a character that Envoy leaves percent-encoded. A
-// character class that includes the percent sign, such as [^/], also matches the encoded form.
+// character class that includes the percent sign, such as [^/], does not count, because it matches the encoded form
+// too.
 func needsDecoding(re *syntax.Regexp) bool {
 	switch re.Op {
 	case syntax.OpLiteral:
@@ -108,18 +109,18 @@ func (l snippetLocation) pattern() string {
 func (s *server) addSnippets(global snippet) {
 	owner := s.ingresses[0]
 	all := []snippet{global}
-	if first := s.oldestWith("server-snippet"); first != nil {
+	if first := s.oldestIngressWith("server-snippet"); first != nil {
 		owner, all = first, []snippet{first.serverSnippet, global}
 		s.reportOtherSnippets(first)
 	}
 	for _, one := range all {
-		s.response = append(s.response, one.response...)
+		s.responseHeaderEdits = append(s.responseHeaderEdits, one.responseHeaderEdits...)
 	}
 	for _, one := range all {
 		if one.localReply != nil { // nginx replies before it looks for a location
 			root := &location{locationKey: locationKey{path: "/"}, ingress: owner, originalPath: "/",
-				localReply: one.localReply, inSnippet: true}
-			s.locations, s.byKey = []*location{root}, map[locationKey]*location{root.locationKey: root}
+				localReply: one.localReply, fromSnippet: true}
+			s.locations, s.locationsByKey = []*location{root}, map[locationKey]*location{root.locationKey: root}
 			return
 		}
 	}
@@ -134,7 +135,7 @@ func (s *server) reportOtherSnippets(first *ingress) {
 	for _, ing := range s.ingresses {
 		switch {
 		case !ing.isSet("server-snippet") || ing.values["server-snippet"] == first.values["server-snippet"]:
-		case ing.isAgeUnknown(first):
+		case ing.isRelativeAgeUnknown(first):
 			ing.deny("server-snippet", first.object.String()+" has another one for "+s.host+", and the older one is "+
 				"unknown. Remove one, or convert the cluster")
 		default:
@@ -145,22 +146,22 @@ func (s *server) reportOtherSnippets(first *ingress) {
 
 func (s *server) addSnippetLocation(owner *ingress, of snippet, declared snippetLocation) {
 	l := &location{locationKey: locationKey{declared.path, declared.modifier == "="}, ingress: owner,
-		originalPath: declared.path, localReply: declared.localReply, response: declared.response, inSnippet: true}
+		originalPath: declared.path, localReply: declared.localReply, responseHeaderEdits: declared.responseHeaderEdits, fromSnippet: true}
 	switch {
 	case declared.isExpression() || declared.modifier == "^~" && s.usesRegex:
 		l.triedFirst, l.match = true, pathMatch("RegularExpression", declared.pattern())
 	case s.usesRegex && l.exact:
 		l.match = pathMatch("Exact", l.path)
 	case s.usesRegex:
-		of.source.recordVerdict(of.key, convert.NoEffect, "nginx never chooses its location "+l.path+" on "+s.host+
+		of.source.recordVerdict(of.sourceKey, convert.NoEffect, "nginx never chooses its location "+l.path+" on "+s.host+
 			", whose paths are expressions")
 		return
-	case s.byKey[l.locationKey] != nil:
+	case s.locationsByKey[l.locationKey] != nil:
 		owner.deny("server-snippet", "its location "+l.path+" is also a path of "+s.host+", which nginx refuses. "+
 			"Remove one")
 		return
 	default:
-		s.byKey[l.locationKey] = l
+		s.locationsByKey[l.locationKey] = l
 	}
 	s.locations = append(s.locations, l)
 }
@@ -168,6 +169,6 @@ func (s *server) addSnippetLocation(owner *ingress, of snippet, declared snippet
 // hasSnippetReply reports whether a snippet may answer requests in place of a backend of the host.
 func (s *server) hasSnippetReply() bool {
 	return slices.ContainsFunc(s.locations, func(l *location) bool {
-		return l.inSnippet || l.ingress.snippetReply() != nil
+		return l.fromSnippet || l.ingress.snippetReply() != nil
 	})
 }

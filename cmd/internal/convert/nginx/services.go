@@ -28,14 +28,14 @@ func (c *conversion) addBackendPolicies(ing *ingress, p convert.Port, spec corev
 	c.servicePolicies.Of(p, ing.notes, c.uniqueName)["unverifiedTLS"] = Map{}
 }
 
-// backendTLSSource returns the Ingress whose proxy-ssl-secret applies to the backends of ing, or nil. An Ingress
-// without the annotation inherits it from the oldest Ingress of its host that has it. With a proxy-ssl-secret, backends
-// are always verified, because only verified backends get the client certificate.
+// backendTLSSource returns the Ingress whose proxy-ssl-secret applies to this Ingress's backends, or nil. An Ingress
+// without the annotation inherits it from the oldest Ingress on the same host that has one. With a proxy-ssl-secret,
+// backends are always verified, because Fleetgate presents a client certificate only to backends that it verifies.
 func (ing *ingress) backendTLSSource() *ingress {
 	candidates := []*ingress{ing}
 	if !ing.isSet("proxy-ssl-secret") && !ing.inherited.boolean("proxy-ssl-location-only", false) {
 		for _, s := range ing.servers {
-			candidates = append(candidates, s.oldestWith("proxy-ssl-secret"))
+			candidates = append(candidates, s.oldestIngressWith("proxy-ssl-secret"))
 		}
 	}
 	for _, from := range candidates {
@@ -50,8 +50,8 @@ func (ing *ingress) needsUnverifiedTLS() bool {
 	return ing.usesBackendTLS() && ing.backendTLSSource() == nil
 }
 
-// addBackendTLS adds the BackendTLSPolicy for a Service port. If the policy cannot read the CA's Secret, it refers to a
-// ConfigMap that does not exist, so that no request reaches the backend.
+// addBackendTLS adds the BackendTLSPolicy for a Service port. A policy cannot read a CA Secret in another namespace. In
+// that case it names a ConfigMap that the user must create, and no request reaches the backend until then.
 func (c *conversion) addBackendTLS(ing, from *ingress, p convert.Port) {
 	authority := Map{"group": "", "kind": "ConfigMap", "name": convert.Name(p.Service, "ca")}
 	if namespace, secret := splitRef(from.text("proxy-ssl-secret"), from.namespace); namespace == p.Namespace {

@@ -15,14 +15,16 @@ import (
 )
 
 // settings holds the annotations of an Ingress without their prefix, or the keys of the ConfigMap. It tracks which keys
-// were read, so that the report never calls a key converted that no code has looked at.
+// the converter has read, so that an unread key is never reported as converted.
 type settings struct {
-	notes      *convert.Notes
-	values     map[string]string
-	inherited  *settings // supplies the keys of inheritedKeys; nil for the ConfigMap
-	wasRead    map[string]bool
-	hasVerdict map[string]bool // keys that already have a verdict for their specific value
-	denials    []string        // unconverted keys and fields that may restrict access
+	notes  *convert.Notes
+	values map[string]string
+	// the ConfigMap's settings, which supply defaults for some annotations; nil for the ConfigMap itself
+	inherited *settings
+	wasRead   map[string]bool
+	// keys that already have a verdict in the report, so the table's general verdict is not used
+	hasVerdict map[string]bool
+	denials    []string // unconverted keys and fields that may restrict access
 }
 
 func newSettings(notes *convert.Notes) *settings {
@@ -30,15 +32,16 @@ func newSettings(notes *convert.Notes) *settings {
 		hasVerdict: map[string]bool{}}
 }
 
-// inheritedKeys lists the ConfigMap keys that are defaults for annotations, and that are converted for each Ingress.
+// inheritedKeys lists the ConfigMap keys whose values an Ingress inherits if it lacks the annotation of the same name.
+// They are converted for each Ingress.
 var inheritedKeys = []string{"ssl-redirect", "force-ssl-redirect", "whitelist-source-range", "denylist-source-range",
 	"proxy-next-upstream", "proxy-next-upstream-tries", "proxy-read-timeout", "proxy-send-timeout",
 	"preserve-trailing-slash", "service-upstream"}
 
-// configMap returns the settings of the ConfigMap, which may be s itself.
+// configMap returns the settings of the ConfigMap, which may be the receiver itself.
 func (s *settings) configMap() *settings { return cmp.Or(s.inherited, s) }
 
-// isSet reports whether a key has a non-empty value in s itself. Inherited values do not count.
+// isSet reports whether a key has a non-empty value. Values inherited from the ConfigMap do not count.
 func (s *settings) isSet(key string) bool { return s.values[key] != "" }
 
 // text returns the value of a key, or "".
@@ -50,13 +53,14 @@ func (s *settings) text(key string) string {
 	return s.values[key]
 }
 
-// hasKey reports whether a key is present in s itself, even with an empty value.
+// hasKey reports whether a key is present, even with an empty value. Keys inherited from the ConfigMap do not count.
 func (s *settings) hasKey(key string) bool {
 	_, present := s.values[key]
 	return present
 }
 
-// exemptPaths returns the path prefixes that a key exempts. An empty value exempts no path.
+// exemptPaths returns the path prefixes in a ConfigMap key such as no-auth-locations. A missing key means the default
+// of ingress-nginx, the ACME challenge path. An empty value means no paths.
 func (s *settings) exemptPaths(key string) []string {
 	if !s.hasKey(key) {
 		return []string{"/.well-known/acme-challenge"}
@@ -76,7 +80,8 @@ func (s *settings) boolean(key string, otherwise bool) bool {
 	return value
 }
 
-// number is like boolean, for a non-negative integer.
+// number returns the value of a key as a non-negative integer. Like ingress-nginx, it uses the default in place of an
+// invalid value.
 func (s *settings) number(key string, otherwise int) int {
 	value, err := strconv.ParseUint(s.text(key), 10, 31)
 	if err != nil {
@@ -86,7 +91,8 @@ func (s *settings) number(key string, otherwise int) int {
 	return int(value)
 }
 
-// validText is like text, but if the value does not match valid, it reports the key as not converted and returns "".
+// validText returns the value of a key. If the value does not match the regular expression, it reports the key as not
+// converted and returns "".
 func (s *settings) validText(key string, valid *regexp.Regexp) string {
 	value := s.text(key)
 	if value != "" && !valid.MatchString(value) {
@@ -114,7 +120,8 @@ func (s *settings) markNoEffect(key, why string)  { s.recordVerdict(key, convert
 func (s *settings) markDifferent(key, how string) { s.recordVerdict(key, convert.Different, how) }
 func (s *settings) markLost(key, remedy string)   { s.recordVerdict(key, convert.NotConverted, remedy) }
 
-// deny is like markLost, for a key that may restrict access. The Ingress or the Gateway then fails closed.
+// deny reports that a key which may restrict access is not converted. The Ingress, or the whole Gateway for a ConfigMap
+// key, then denies all requests.
 func (s *settings) deny(key, remedy string) {
 	s.hasVerdict[key] = true
 	s.notes.LostRestriction(key, remedy)
@@ -125,18 +132,20 @@ func (s *settings) deny(key, remedy string) {
 
 func (s *settings) whyDenied() string { return "Not converted: " + strings.Join(s.denials, ", ") }
 
-// denyByTable calls deny for each key that the table marks as denies, unless its value is harmless.
-func (s *settings) denyByTable(lookup func(key string) (tableEntry, bool)) {
+// denyByTable calls deny for each key that, according to the table, may restrict access and is not converted, unless
+// the key's value is harmless.
+func (s *settings) denyByTable(lookup func(key string) (supportEntry, bool)) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
-		if e, known := lookup(key); known && e.support == denies && !e.isHarmless(s.values[key]) {
+		if e, known := lookup(key); known && e.support == supportDenied && !e.isHarmless(s.values[key]) {
 			s.deny(key, e.note)
 		}
 	}
 }
 
-// reportByTable records the table's verdict for each key that has no verdict yet. ingress-nginx is retired, so the
-// tables are complete, and a key that they lack has no effect. names lists the candidates for a misspelled key.
-func (s *settings) reportByTable(lookup func(key string) (tableEntry, bool), names []string, unread string) {
+// reportByTable records the table's verdict for each key that has no verdict yet. ingress-nginx is retired and gets no
+// new keys, so a key that the table lacks has no effect. Such a key is compared with the given names to detect a
+// misspelling. The last argument is the message for a convertible key that the converter never read.
+func (s *settings) reportByTable(lookup func(key string) (supportEntry, bool), names []string, unread string) {
 	for _, key := range slices.Sorted(maps.Keys(s.values)) {
 		switch e, known := lookup(key); {
 		case s.hasVerdict[key]:
@@ -146,7 +155,7 @@ func (s *settings) reportByTable(lookup func(key string) (tableEntry, bool), nam
 			s.markNoEffect(key, "this value asks for nothing that Fleetgate does not do")
 		case e.isConverted() && !s.wasRead[key]:
 			s.markNoEffect(key, unread)
-		case e.support == exact:
+		case e.support == supportExact:
 			s.notes.Exact(key)
 		default:
 			s.notes.Record(key, verdictBySupport[e.support], e.note)

@@ -16,26 +16,28 @@ import (
 // snippet holds the converted directives of an nginx snippet, or of a location inside a snippet. A snippet is converted
 // only if all its directives are known, because an unknown directive may restrict access.
 type snippet struct {
-	source            *settings
-	key               string
-	request, response headerEdits
-	// inputEdits change the incoming request itself, so they also apply to gRPC. The edits in request override them.
-	inputEdits  headerEdits
-	localReply  []filter // nil if the snippet lets requests through
-	locations   []snippetLocation
-	server      *redirectServer
-	annotations [][2]string // names and values of the annotations that are equivalent to some directives
+	source                                  *settings
+	sourceKey                               string
+	requestHeaderEdits, responseHeaderEdits headerEdits
+	// inputHeaderEdits come from more_set_input_headers and more_clear_input_headers. They change the incoming request,
+	// so unlike the edits from proxy_set_header, they also apply to gRPC. The edits from proxy_set_header override
+	// them.
+	inputHeaderEdits headerEdits
+	localReply       []filter // nil if the snippet lets requests through
+	locations        []snippetLocation
+	redirectServer   *redirectServer
+	annotations      [][2]string // names and values of the annotations that are equivalent to some directives
 
-	status            int // status of a local reply that is not a redirect
+	replyStatus       int // status of a local reply that is not a redirect
 	body, contentType string
 	defaultType       string
 	declaredLocation  snippetLocation // the location that holds these directives; zero at a snippet's top level
 	deniesAll         bool            // the snippet has `deny all`
-	findings          *[]finding
+	pendingVerdicts   *[]pendingVerdict
 }
 
-// finding is a verdict that counts only if the whole snippet is converted.
-type finding struct {
+// pendingVerdict is a verdict on one directive. It goes into the report only if the whole snippet can be converted.
+type pendingVerdict struct {
 	verdict convert.Verdict
 	message string
 }
@@ -51,10 +53,10 @@ const (
 	inSnippetLocation // a location that the snippet itself declares
 )
 
-// readSnippet converts the snippet that is stored under a key. It returns an empty snippet if the key is not set, or if
-// the snippet cannot be converted and fails closed.
+// readSnippet converts the snippet that is stored under a key. It returns an empty snippet if the key is not set. If
+// the snippet cannot be converted, it marks the key so that requests are denied, and also returns an empty snippet.
 func readSnippet(from *settings, key string, at nginxContext) snippet {
-	s := snippet{source: from, key: key, findings: new([]finding)}
+	s := snippet{source: from, sourceKey: key, pendingVerdicts: new([]pendingVerdict)}
 	all, err := parseDirectives(from.text(key))
 	if err == nil {
 		err = s.read(all, at)
@@ -63,10 +65,10 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 		from.deny(key, err.Error()+". Express the snippet with filters and policies")
 		return snippet{}
 	}
-	for _, f := range *s.findings {
+	for _, f := range *s.pendingVerdicts {
 		from.recordVerdict(key, f.verdict, f.message)
 	}
-	differs := slices.ContainsFunc(*s.findings, func(f finding) bool { return f.verdict != convert.NoEffect })
+	differs := slices.ContainsFunc(*s.pendingVerdicts, func(f pendingVerdict) bool { return f.verdict != convert.NoEffect })
 	if s.hasEffect() && !differs {
 		from.recordVerdict(key, convert.Exact, "")
 	}
@@ -74,11 +76,11 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 }
 
 func (s *snippet) hasEffect() bool {
-	return len(s.request)+len(s.response)+len(s.inputEdits)+len(s.localReply)+len(s.locations) > 0 || s.server != nil
+	return len(s.requestHeaderEdits)+len(s.responseHeaderEdits)+len(s.inputHeaderEdits)+len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil
 }
 
-func (s *snippet) addFinding(verdict convert.Verdict, message string) {
-	*s.findings = append(*s.findings, finding{verdict, message})
+func (s *snippet) addPendingVerdict(verdict convert.Verdict, message string) {
+	*s.pendingVerdicts = append(*s.pendingVerdicts, pendingVerdict{verdict, message})
 }
 
 // redundantDirective matches the directives that ask for Envoy's normal behavior, or that repeat a default of
@@ -98,27 +100,27 @@ func (s *snippet) read(all []directive, at nginxContext) error {
 				return err
 			}
 		case d.name == "server" && at == inHTTP && s.readRedirectServer(d):
-		case s.dropsUnderscores(d):
+		case s.dropsUnderscoreHeaders(d):
 			return errors.New("it drops headers with underscores, which enable-underscores-in-headers admits on the " +
 				"whole Gateway")
-		case d.block == nil && redundantDirective.MatchString(d.String()), s.readInertDirective(d, at):
+		case d.block == nil && redundantDirective.MatchString(d.String()), s.readNonRestrictingDirective(d, at):
 		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
 			return unsupportedError(d.name)
 		case strings.EqualFold(d.String(), "proxy_set_header X-Forwarded-Proto https"):
-			s.addFinding(convert.Different, "X-Forwarded-Proto has the scheme of the request")
+			s.addPendingVerdict(convert.Different, "X-Forwarded-Proto has the scheme of the request")
 		case !s.readDirective(d, at):
 			return unsupportedError(d.name)
 		}
 	}
-	if s.deniesAll && s.localReply == nil && s.status == 0 { // nginx evaluates return before deny
-		s.status = 403
+	if s.deniesAll && s.localReply == nil && s.replyStatus == 0 { // nginx evaluates return before deny
+		s.replyStatus = 403
 	}
-	if s.status != 0 {
-		response := Map{"status": s.status}
+	if s.replyStatus != 0 {
+		response := Map{"status": s.replyStatus}
 		if s.body != "" {
 			response["body"], response["contentType"] = s.body, s.bodyContentType()
 		}
-		s.localReply = []filter{{suffix: "answer", spec: Map{"directResponse": response}}}
+		s.localReply = []filter{{nameSuffix: "answer", spec: Map{"directResponse": response}}}
 	}
 	return nil
 }
@@ -128,17 +130,17 @@ var mimeTypes = map[string]string{".txt": "text/plain", ".html": "text/html", ".
 	".xml": "text/xml", ".js": "application/javascript", ".json": "application/json", ".svg": "image/svg+xml",
 	".ico": "image/x-icon", ".rss": "application/rss+xml", ".atom": "application/atom+xml"}
 
-// bodyContentType returns the Content-Type of a fixed response body. nginx prefers the type of the requested file
-// extension to default_type.
+// bodyContentType returns the Content-Type of a fixed response body. nginx derives the type from the file extension in
+// the request's path, and uses default_type only if the extension is unknown.
 func (s *snippet) bodyContentType() string {
 	if s.contentType != "" {
 		return s.contentType
 	}
 	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declaredLocation.path, "$")))
-	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.source.configMap().validText("default-type", literalValue),
+	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.source.configMap().validText("default-type", validLiteralValue),
 		"text/html")
 	if s.declaredLocation.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
-		s.addFinding(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension "+
+		s.addPendingVerdict(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension "+
 			"of the requested path")
 	}
 	return chosen
@@ -163,7 +165,7 @@ func (s *snippet) readDirective(d directive, at nginxContext) bool {
 		return false
 	case d.name == "deny" && d.args[0] == "all":
 		s.deniesAll = true
-	case d.name == "default_type" && literalValue.MatchString(d.args[0]):
+	case d.name == "default_type" && validLiteralValue.MatchString(d.args[0]):
 		s.defaultType = d.args[0]
 	default:
 		return false
@@ -192,7 +194,7 @@ func (s *snippet) readMoreHeaders(d directive, at nginxContext) bool {
 		if !strings.Contains(d.name, "input") {
 			s.editResponse(actionSet, name, value)
 		} else if at != inLocation || headerUsedByNginx.MatchString(name) ||
-			!s.editRequest(&s.inputEdits, name, value) {
+			!s.editRequest(&s.inputHeaderEdits, name, value) {
 			return false
 		}
 	}
@@ -200,12 +202,12 @@ func (s *snippet) readMoreHeaders(d directive, at nginxContext) bool {
 }
 
 func (s *snippet) readAddHeader(name, value string, always bool, at nginxContext) {
-	if at == inSnippetLocation && strings.EqualFold(name, "Content-Type") && literalValue.MatchString(value) {
+	if at == inSnippetLocation && strings.EqualFold(name, "Content-Type") && validLiteralValue.MatchString(value) {
 		s.contentType = value
 	} else if value != "" {
 		s.editResponse(actionAdd, name, value)
 		if !always {
-			s.addFinding(convert.Different, "add_header applies to all responses, whatever their status")
+			s.addPendingVerdict(convert.Different, "add_header applies to all responses, whatever their status")
 		}
 	}
 }
@@ -215,37 +217,37 @@ func (s *snippet) readAddHeader(name, value string, always bool, at nginxContext
 func (s *snippet) editResponse(a headerAction, name, value string) {
 	value = oneLine(value)
 	switch {
-	case !headerName.MatchString(name) || envoy.CheckHeader(name) != nil:
-		s.addFinding(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to "+
+	case !validHeaderName.MatchString(name) || envoy.CheckHeader(name) != nil:
+		s.addPendingVerdict(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to "+
 			"the backend")
 	case value != "" && !isLiteralValue(value):
-		s.addFinding(convert.NotConverted, name+" is not sent: a filter sets a line of ASCII, without variables. Send "+
+		s.addPendingVerdict(convert.NotConverted, name+" is not sent: a filter sets a line of ASCII, without variables. Send "+
 			"it from the backend")
 	default:
-		s.response = append(s.response, headerEdit{a, name, value, s.source, s.key})
+		s.responseHeaderEdits = append(s.responseHeaderEdits, headerEdit{a, name, value, s.source, s.sourceKey})
 	}
 }
 
 func (s *snippet) readRequestHeader(name, value string, at nginxContext) bool {
 	if at != inLocation {
-		s.addFinding(convert.NoEffect, "nginx ignores proxy_set_header here, since each location has its own")
+		s.addPendingVerdict(convert.NoEffect, "nginx ignores proxy_set_header here, since each location has its own")
 		return true
 	}
-	return s.editRequest(&s.request, name, value)
+	return s.editRequest(&s.requestHeaderEdits, name, value)
 }
 
 // editRequest adds an edit to a list, and reports whether a filter can change that header.
 func (s *snippet) editRequest(list *headerEdits, name, value string) bool {
 	value = oneLine(value)
 	switch {
-	case !headerName.MatchString(name) || envoy.CheckHeader(name) != nil:
+	case !validHeaderName.MatchString(name) || envoy.CheckHeader(name) != nil:
 		return false
 	case value != "" && !isLiteralValue(value): // a client could forge the header if it stayed
 		value = ""
-		s.addFinding(convert.NotConverted, name+" is removed: a filter sets a line of ASCII, without variables. Set "+
+		s.addPendingVerdict(convert.NotConverted, name+" is removed: a filter sets a line of ASCII, without variables. Set "+
 			"it elsewhere")
 	}
-	*list = append(*list, headerEdit{actionSet, name, value, s.source, s.key})
+	*list = append(*list, headerEdit{actionSet, name, value, s.source, s.sourceKey})
 	return true
 }
 
@@ -267,26 +269,26 @@ func (s *snippet) readReturn(args []string) bool {
 	code, _ := strconv.Atoi(args[0])
 	text := strings.Join(args[1:], "")
 	switch {
-	case s.localReply != nil || s.status != 0:
+	case s.localReply != nil || s.replyStatus != 0:
 		return true
 	case slices.Contains(redirectCodes, code) && isLiteralValue(text):
 		s.localReply = fixedRedirect(text, code)
 	case slices.Contains(redirectCodes, code):
 		s.localReply = redirectTo(text, code, "")
 		if !strings.HasSuffix(text, "$request_uri") {
-			s.addFinding(convert.Different, "the redirect keeps the query")
+			s.addPendingVerdict(convert.Different, "the redirect keeps the query")
 		}
 	case code == 444:
-		s.status = 403
-		s.addFinding(convert.Different, "requests get 403 where nginx closes the connection")
+		s.replyStatus = 403
+		s.addPendingVerdict(convert.Different, "requests get 403 where nginx closes the connection")
 	case code >= 200 && code <= 599 && !strings.Contains(text, "$"):
-		s.status, s.body = code, text
+		s.replyStatus, s.body = code, text
 	}
-	return s.localReply != nil || s.status != 0
+	return s.localReply != nil || s.replyStatus != 0
 }
 
-// matchAllPatterns lists the rewrite patterns that match every path. Each maps to the suffix with which a target
-// reproduces the original path.
+// matchAllPatterns lists the rewrite patterns that match every path. Each maps to the text, such as "/$1", that stands
+// for the whole original path in the rewrite's target, or to "" if the pattern captures nothing.
 var matchAllPatterns = map[string]string{"^": "", "^/": "", "^.*$": "", ".*": "", "(.*)": "$1", "^(.*)": "$1",
 	"^(.*)$": "$1", "^/(.*)": "/$1", "^/(.*)$": "/$1"}
 
@@ -304,8 +306,8 @@ func (s *snippet) readRewrite(pattern, target, flag string) bool {
 	if origin, repeats := strings.CutSuffix(target, whole); repeats && whole != "" {
 		target = origin + "$request_uri"
 	}
-	if s.localReply == nil && s.status == 0 && !strings.ContainsAny(target, "?#") {
+	if s.localReply == nil && s.replyStatus == 0 && !strings.ContainsAny(target, "?#") {
 		s.localReply = redirectTo(target, code, "")
 	}
-	return s.localReply != nil || s.status != 0
+	return s.localReply != nil || s.replyStatus != 0
 }

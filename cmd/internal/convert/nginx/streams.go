@@ -39,13 +39,13 @@ var streamDifferences = map[corev1.Protocol]string{
 func (c *conversion) readStreams(k *controller) {
 	for _, protocol := range []corev1.Protocol{corev1.ProtocolTCP, corev1.ProtocolUDP} {
 		flag := strings.ToLower(string(protocol)) + "-services-configmap"
-		namespace, name := splitRef(k.args[flag], "")
+		namespace, name := splitRef(k.flags[flag], "")
 		switch o, found := c.in.Get("", "ConfigMap", namespace, name); {
 		case name == "", k.reportIfUnwatched(namespace, k.notes, "--"+flag):
 		case !found && k.Source == "":
 			k.markNoEffect("--"+flag, "the cluster has no such ConfigMap")
 		case !found:
-			k.markLost("--"+flag, "the input lacks the ConfigMap "+k.args[flag]+", so its ports are not served. Add it")
+			k.markLost("--"+flag, "the input lacks the ConfigMap "+k.flags[flag]+", so its ports are not served. Add it")
 		case o.Uncertainty != "":
 			c.out.NotesFor(o).NotConverted("", o.Uncertainty)
 		default:
@@ -91,7 +91,7 @@ func (w workload) isReservedPort(port int32) bool {
 	for flag, usual := range map[string]string{"http-port": "80", "https-port": "443", "healthz-port": "10254",
 		"ssl-passthrough-proxy-port": "442", "default-server-port": "8181", "profiler-port": "10245",
 		"status-port": "10246", "stream-port": "10247"} {
-		if cmp.Or(w.args[flag], usual) == fmt.Sprint(port) {
+		if cmp.Or(w.flags[flag], usual) == fmt.Sprint(port) {
 			return true
 		}
 	}
@@ -118,8 +118,8 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 	return nil
 }
 
-// exposeStream adds a port of the controller's Service to the stream that the port forwards to. It reports whether it
-// found that stream.
+// exposeStream finds the stream to which a port of the controller's Service forwards, and adds the port to the stream's
+// exposedPorts. It reports whether there is such a stream.
 func (k *controller) exposeStream(p corev1.ServicePort) bool {
 	for _, s := range k.streams {
 		if s.protocol == cmp.Or(p.Protocol, corev1.ProtocolTCP) && s.listenPort == k.targetPort(p) &&
@@ -138,7 +138,7 @@ func (k *controller) exposeStreamsOnNodes() {
 			s.exposedPorts = []int32{s.listenPort}
 		}
 		for _, p := range k.ports {
-			if !k.hostNetwork && isOnAllAddresses(p) && p.ContainerPort == s.listenPort &&
+			if !k.hostNetwork && hasHostPortOnAllAddresses(p) && p.ContainerPort == s.listenPort &&
 				cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol {
 				s.exposedPorts = append(s.exposedPorts, p.HostPort)
 			}
@@ -146,8 +146,8 @@ func (k *controller) exposeStreamsOnNodes() {
 	}
 }
 
-// recordStreamSnippet remembers the first Ingress with a stream-snippet. ingress-nginx pastes all stream-snippets into
-// the single block that holds the TCP and UDP services.
+// recordStreamSnippet remembers the first Ingress with a stream-snippet. Any such snippet may restrict every TCP and
+// UDP service, because ingress-nginx pastes them all into the one block that holds those services.
 func (c *conversion) recordStreamSnippet(ing *ingress) {
 	if c.streamSnippetOwner == "" && ing.isSet("stream-snippet") {
 		c.streamSnippetOwner = ing.object.String()
@@ -164,7 +164,7 @@ func (c *conversion) assignStreams(all []*ingress) {
 	}
 	served := filterStreams(c.controller.streams, c.whyUnsafeToExpose)
 	if slices.ContainsFunc(served, func(s *stream) bool { return s.sendsProxyHeader }) {
-		served = filterStreams(served, c.findPortUsers(all, served).proxyHeaderConflict)
+		served = filterStreams(served, c.findNonProxyPortUsers(all, served).proxyHeaderConflict)
 	}
 	if len(served) == 0 {
 		return
@@ -183,8 +183,8 @@ func (c *conversion) assignStreams(all []*ingress) {
 	}
 }
 
-// filterStreams returns the streams for which why returns "". It reports each other stream as not converted, with the
-// reason from why.
+// filterStreams returns the streams for which the given function returns "". Any other result is a reason to leave the
+// stream out, and goes into the report.
 func filterStreams(all []*stream, why func(*stream) string) (served []*stream) {
 	for _, s := range all {
 		if reason := why(s); reason != "" {
@@ -217,7 +217,7 @@ func (c *conversion) whyUnsafeToExpose(s *stream) string {
 
 // isBoundToHostIP reports whether a container port exposes the stream on only one address of the node.
 func (s *stream) isBoundToHostIP(p corev1.ContainerPort) bool {
-	return p.ContainerPort == s.listenPort && p.HostPort != 0 && !isOnAllAddresses(p)
+	return p.ContainerPort == s.listenPort && p.HostPort != 0 && !hasHostPortOnAllAddresses(p)
 }
 
 // gatewayWithoutProfile returns the first Gateway without a TLS profile. It adds a Gateway if there is none.
@@ -260,17 +260,18 @@ func (c *conversion) writeStreams(g *gateway) {
 			c.servicePolicies.Of(s.backend, s.notes, c.uniqueName)["proxyProtocol"] = "V1"
 		}
 	}
-	c.exemptStreams(g, listeners)
+	c.exemptStreamsFromGatewayPolicy(g, listeners)
 }
 
-// exemptStreams overrides the Gateway's AccessPolicy on the stream listeners, because nginx blocks only HTTP requests.
-// The load balancer's source ranges still apply, and so does a policy that denies all requests.
-func (c *conversion) exemptStreams(g *gateway, listeners []Map) {
+// exemptStreamsFromGatewayPolicy overrides the Gateway's AccessPolicy on the TCP and UDP listeners, because block-cidrs
+// and the blocklists of nginx apply only to HTTP. The override keeps the load balancer's source ranges. If the Gateway
+// denies all requests, nothing is overridden.
+func (c *conversion) exemptStreamsFromGatewayPolicy(g *gateway, listeners []Map) {
 	k := c.controller
 	if len(k.accessSpec()) == 0 || len(k.denials) > 0 {
 		return
 	}
-	for targets := range slices.Chunk(listeners, maxTargets) {
+	for targets := range slices.Chunk(listeners, maxPolicyTargets) {
 		spec := Map{"targetRefs": targets, "public": true}
 		if k.balancer.sourceRanges != nil {
 			spec = Map{"targetRefs": targets, "addresses": Map{"allow": k.balancer.sourceRanges}}

@@ -29,23 +29,23 @@ func TestEverythingDocumentedHasAVerdict(t *testing.T) {
 		}
 	}
 	for _, key := range documented(t, "testdata/keys.txt") {
-		if _, known := lookupKey(key); !known {
+		if _, known := lookupConfigMapKey(key); !known {
 			t.Errorf("the key %s has no verdict", key)
 		}
 	}
 }
 
-var fateNames = map[support]string{denies: "denies", lost: "not converted", noEffect: "no effect",
-	different: "different", exact: "exact"}
+var fateNames = map[supportLevel]string{supportDenied: "denies", supportLost: "not converted", supportNoEffect: "no effect",
+	supportDifferent: "different", supportExact: "exact"}
 
-func tableOf(head, quote string, entries []tableEntry) string {
+func tableOf(head, quote string, entries []supportEntry) string {
 	rows := [][]string{{head, "verdict", "what it becomes, how that differs, or what to do"}}
 	for _, e := range entries {
 		names, note := quote+strings.Join(strings.Fields(e.names), "`, `")+quote, readme.Plain(e.note)
 		if quote == "" {
 			names = e.names
 		}
-		if e.harmlessValue != "" && !e.isConverted() && e.support != noEffect {
+		if e.harmlessValue != "" && !e.isConverted() && e.support != supportNoEffect {
 			note += ". `" + e.harmlessValue + "` needs nothing"
 		}
 		rows = append(rows, []string{names, fateNames[e.support], note})
@@ -55,7 +55,7 @@ func tableOf(head, quote string, entries []tableEntry) string {
 
 func TestDocs(t *testing.T) {
 	const page = "../../../../deploy/docs/from-ingress-nginx.md"
-	n := map[support]int{}
+	n := map[supportLevel]int{}
 	all := slices.Clone(annotations)
 	for i, e := range all {
 		if slices.Contains(noticeableWhenDropped, e.names) {
@@ -67,7 +67,7 @@ func TestDocs(t *testing.T) {
 	}
 	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d are converted: %d exactly, "+
 		"and %d with a difference.\n%d need no conversion, %d are not converted, and %d deny.\n\n",
-		len(annotationsByName), n[exact]+n[different], n[exact], n[different], n[noEffect], n[lost], n[denies])
+		len(annotationsByName), n[supportExact]+n[supportDifferent], n[supportExact], n[supportDifferent], n[supportNoEffect], n[supportLost], n[supportDenied])
 	all = append(all, removedAnnotations)
 	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", all))
 	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeys))

@@ -10,17 +10,17 @@ import (
 	"strings"
 )
 
-// traffic holds the settings for the requests and responses of an Ingress.
-type traffic struct {
-	policy             Map // fields of the TrafficPolicy
-	request, response  headerEdits
-	cors               Map
-	mirror             Map
-	host               string // Host header for the backend; "" keeps the client's
-	retry              Map
-	retryNonIdempotent bool   // POST and PATCH are also retried after an error status
-	cookie             string // name of the session cookie; "" without affinity
-	usesPersistence    bool   // affinity uses sessionPersistence instead of consistent hashing
+// trafficSettings holds the settings for the requests and responses of an Ingress.
+type trafficSettings struct {
+	policy                                  Map // fields of the TrafficPolicy
+	requestHeaderEdits, responseHeaderEdits headerEdits
+	cors                                    Map
+	mirror                                  Map
+	upstreamHost                            string // Host header for the backend; "" keeps the client's
+	retry                                   Map
+	retryNonIdempotent                      bool   // POST and PATCH are also retried after an error status
+	sessionCookieName                       string // name of the session cookie; "" without affinity
+	usesPersistence                         bool   // affinity uses sessionPersistence instead of consistent hashing
 }
 
 func (c *conversion) readTraffic(ing *ingress) {
@@ -30,24 +30,25 @@ func (c *conversion) readTraffic(ing *ingress) {
 	if ing.boolean("disable-proxy-intercept-errors", false) {
 		t.policy["errorPages"] = []Map{}
 	}
-	readHashKey(ing)
+	readUpstreamHashBy(ing)
 	readAffinity(ing)
 	readRetry(ing)
 	t.cors = readCORS(ing)
-	t.request = slices.Clone(c.controller.request)
+	t.requestHeaderEdits = slices.Clone(c.controller.requestHeaderEdits)
 	for _, s := range ing.snippets {
-		t.request = slices.Concat(slices.DeleteFunc(slices.Clone(s.inputEdits), ing.access.authSetsHeader), t.request)
-		t.response = append(t.response, s.response...)
+		t.requestHeaderEdits = slices.Concat(slices.DeleteFunc(slices.Clone(s.inputHeaderEdits), ing.access.authSetsHeader), t.requestHeaderEdits)
+		t.responseHeaderEdits = append(t.responseHeaderEdits, s.responseHeaderEdits...)
 		if !strings.HasPrefix(ing.backendProtocol(), "GRPC") {
-			t.request = append(t.request, s.request...) // nginx has other directives for gRPC
+			// proxy_set_header does not apply to gRPC backends
+			t.requestHeaderEdits = append(t.requestHeaderEdits, s.requestHeaderEdits...)
 		}
 	}
-	t.response = append(t.response, c.readHeaderConfigMap(ing.settings, "custom-headers", ing.namespace)...)
-	t.host = strings.ToLower(ing.text("upstream-vhost"))
-	if isHostVariable(t.host) {
-		t.host = ""
-	} else if t.host != "" && !validHost(t.host) {
-		t.host = ""
+	t.responseHeaderEdits = append(t.responseHeaderEdits, c.readHeaderConfigMap(ing.settings, "custom-headers", ing.namespace)...)
+	t.upstreamHost = strings.ToLower(ing.text("upstream-vhost"))
+	if isHostVariable(t.upstreamHost) {
+		t.upstreamHost = ""
+	} else if t.upstreamHost != "" && !validHost(t.upstreamHost) {
+		t.upstreamHost = ""
 		ing.markLost("upstream-vhost", "a route can set a hostname, but no port or variable, so the backend gets the "+
 			"client's Host. Add a URLRewrite")
 	}
@@ -56,12 +57,12 @@ func (c *conversion) readTraffic(ing *ingress) {
 	}
 }
 
-var bodySize = regexp.MustCompile(`^(\d{1,12})([kKmMgG]?)$`)
+var bodySizeRegexp = regexp.MustCompile(`^(\d{1,12})([kKmMgG]?)$`)
 
 // trafficPolicy returns the fields of a TrafficPolicy for the keys that annotations and the ConfigMap have in common.
 func trafficPolicy(s *settings) Map {
 	policy := Map{}
-	if m := bodySize.FindStringSubmatch(s.text("proxy-body-size")); m != nil {
+	if m := bodySizeRegexp.FindStringSubmatch(s.text("proxy-body-size")); m != nil {
 		policy["maxRequestBody"] = m[1] + map[string]string{"k": "Ki", "m": "Mi", "g": "Gi"}[strings.ToLower(m[2])]
 	} else if s.isSet("proxy-body-size") {
 		s.markLost("proxy-body-size", "it is no size of nginx, such as 8m, so the default applies. Correct it")
@@ -73,7 +74,7 @@ func trafficPolicy(s *settings) Map {
 		}
 	}
 	if s.isSet("proxy-read-timeout") || s.isSet("proxy-send-timeout") {
-		policy["streamIdleTimeout"] = idleTimeout(s)
+		policy["streamIdleTimeout"] = streamIdleTimeout(s)
 	}
 	switch s.text("load-balance") {
 	case "round_robin":
@@ -89,9 +90,10 @@ func trafficPolicy(s *settings) Map {
 	return policy
 }
 
-// idleTimeout returns the streamIdleTimeout, which is the longer of the read and send timeouts. It ignores the send
-// timeout's default, because the read timeout ends a request to a silent backend.
-func idleTimeout(s *settings) string {
+// streamIdleTimeout returns the streamIdleTimeout, which is the longer of proxy-read-timeout and proxy-send-timeout.
+// The send timeout counts only if it is set. Its default would otherwise override a shorter read timeout, which is what
+// ends a request to a silent backend in nginx.
+func streamIdleTimeout(s *settings) string {
 	return formatDuration(max(1, s.number("proxy-read-timeout", 60), s.number("proxy-send-timeout", 0)))
 }
 
@@ -113,7 +115,7 @@ func errorPages(s *settings) []Map {
 
 var hashVariable = regexp.MustCompile(`^\$\{?(http|cookie|arg)_(\w+)\}?$`)
 
-func readHashKey(ing *ingress) {
+func readUpstreamHashBy(ing *ingress) {
 	key := ing.text("upstream-hash-by")
 	by := Map{"type": "Address"}
 	switch m := hashVariable.FindStringSubmatch(key); {
@@ -140,10 +142,10 @@ func readAffinity(ing *ingress) {
 		return
 	}
 	t := &ing.traffic
-	t.cookie = cmp.Or(ing.validText("session-cookie-name", cookieName), "INGRESSCOOKIE")
+	t.sessionCookieName = cmp.Or(ing.validText("session-cookie-name", validCookieName), "INGRESSCOOKIE")
 	sameSite := strings.ToLower(ing.text("session-cookie-samesite"))
 	persistent := ing.text("affinity-mode") == "persistent"
-	path := cmp.Or(ing.validText("session-cookie-path", cookiePath), "/")
+	path := cmp.Or(ing.validText("session-cookie-path", validCookiePath), "/")
 	secure := ing.boolean("session-cookie-secure", false)
 	t.usesPersistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite == ""
 	if sameSite == "none" || sameSite == "lax" && t.usesPersistence {
@@ -152,7 +154,7 @@ func readAffinity(ing *ingress) {
 	}
 	if !t.usesPersistence {
 		t.policy["loadBalancing"] = Map{"type": "ConsistentHash",
-			"by": Map{"type": "Cookie", "name": t.cookie,
+			"by": Map{"type": "Cookie", "name": t.sessionCookieName,
 				"lifetime": formatDuration(min(ing.cookieLifetime(), 9600*3600))}}
 	}
 }
@@ -164,11 +166,11 @@ func (ing *ingress) cookieLifetime() int {
 
 func sessionPersistence(l *location) Map {
 	path := l.originalPath
-	if literalPrefix(path) != path || !cookiePath.MatchString(path) {
+	if literalPrefix(path) != path || !validCookiePath.MatchString(path) {
 		path = "/"
 	}
-	path = cmp.Or(l.ingress.validText("session-cookie-path", cookiePath), path)
-	cookie := Map{"name": l.ingress.traffic.cookie, "path": path}
+	path = cmp.Or(l.ingress.validText("session-cookie-path", validCookiePath), path)
+	cookie := Map{"name": l.ingress.traffic.sessionCookieName, "path": path}
 	out := Map{"type": "Cookie", "cookie": cookie}
 	if seconds := l.ingress.cookieLifetime(); seconds > 0 {
 		out["absoluteTimeout"], cookie["lifetimeType"] = formatDuration(seconds), "Permanent"
@@ -222,19 +224,19 @@ func readCORS(ing *ingress) Map {
 	}
 	origins := list("cors-allow-origin", "*", corsOrigin.MatchString)
 	if key := "cors-allow-origin"; ing.isSet(key) && !ing.hasVerdict[key] && !strings.Contains(ing.text(key), "*.") {
-		ing.recordVerdict(key, verdictBySupport[exact], "")
+		ing.recordVerdict(key, verdictBySupport[supportExact], "")
 	}
 	cors := Map{"allowOrigins": origins, "maxAge": max(1, ing.number("cors-max-age", 1728000)),
 		"allowMethods": list("cors-allow-methods", "GET, PUT, POST, DELETE, PATCH, OPTIONS", func(method string) bool {
 			return slices.Contains(corsMethods, method)
 		}),
 		"allowHeaders": list("cors-allow-headers", "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,"+
-			"Cache-Control,Content-Type,Range,Authorization", headerName.MatchString)}
-	if exposed := list("cors-expose-headers", "", headerName.MatchString); len(exposed) > 0 {
+			"Cache-Control,Content-Type,Range,Authorization", validHeaderName.MatchString)}
+	if exposed := list("cors-expose-headers", "", validHeaderName.MatchString); len(exposed) > 0 {
 		cors["exposeHeaders"] = exposed
 	}
-	// Browsers refuse credentials when nginx answers "*". Envoy echoes the origin instead, which would allow
-	// credentials.
+	// For the origin "*", nginx answers with "*", so browsers send no credentials. Envoy echoes the request's origin
+	// instead, so allowCredentials would let every site use credentials. It is therefore left out for "*".
 	if ing.boolean("cors-allow-credentials", true) && !slices.Contains(origins, "*") {
 		cors["allowCredentials"] = true
 	}

@@ -18,7 +18,7 @@ import (
 // workload is the Deployment or DaemonSet that runs ingress-nginx. It is zero if the input has none.
 type workload struct {
 	convert.Object
-	args        map[string]string // flags of the controller
+	flags       map[string]string // flags of the controller
 	podLabels   labels.Set
 	ports       []corev1.ContainerPort
 	hostNetwork bool
@@ -33,16 +33,16 @@ func (w workload) versionAtLeast(version ...int) bool { return slices.Compare(w.
 
 // flagEnabled reports whether a boolean flag of the controller is true.
 func (w workload) flagEnabled(flag string) bool {
-	on, _ := strconv.ParseBool(w.args[flag])
+	on, _ := strconv.ParseBool(w.flags[flag])
 	return on
 }
 
-func (w workload) exists() bool { return w.args != nil }
+func (w workload) exists() bool { return w.flags != nil }
 
-func (w workload) class() string { return cmp.Or(w.args["ingress-class"], defaultClass) }
+func (w workload) class() string { return cmp.Or(w.flags["ingress-class"], defaultClass) }
 
 func (w workload) annotationPrefix() string {
-	if prefix := w.args["annotations-prefix"]; prefix != "" {
+	if prefix := w.flags["annotations-prefix"]; prefix != "" {
 		return prefix + "/"
 	}
 	return annotationPrefix
@@ -52,8 +52,8 @@ func (c *conversion) workloads() []convert.Object {
 	return slices.Concat(c.in.All("apps", "Deployment"), c.in.All("apps", "DaemonSet"))
 }
 
-// hasWorkload reports whether the input contains any ingress-nginx workload.
-func (c *conversion) hasWorkload() bool {
+// hasControllerWorkload reports whether the input contains any ingress-nginx workload.
+func (c *conversion) hasControllerWorkload() bool {
 	return slices.ContainsFunc(c.workloads(), func(o convert.Object) bool { return readWorkload(o).exists() })
 }
 
@@ -63,11 +63,11 @@ func (c *conversion) findWorkload() (found workload, _ error) {
 	for _, o := range c.workloads() {
 		w := readWorkload(o)
 		chosen := slices.ContainsFunc(c.IngressClasses, func(class string) bool { return c.servesClass(w, class) })
-		if !w.exists() || c.ConfigMap.Name != "" && w.args["configmap"] != c.ConfigMap.String() ||
+		if !w.exists() || c.ConfigMap.Name != "" && w.flags["configmap"] != c.ConfigMap.String() ||
 			c.ConfigMap.Name == "" && len(c.IngressClasses) > 0 && !chosen {
 			continue
 		}
-		if found.exists() && w.args["configmap"] != found.args["configmap"] {
+		if found.exists() && w.flags["configmap"] != found.flags["configmap"] {
 			return workload{}, fmt.Errorf("both %s and %s run ingress-nginx. Convert one at a time: pass "+
 				"--ingress-class %s or %s, each with a --gateway of its own. If they share a class, pass --configmap",
 				found, o, c.classOf(found), c.classOf(w))
@@ -148,7 +148,7 @@ func (c *conversion) servesClass(w workload, class string) bool {
 		return true
 	}
 	if controller := c.classController(class); controller != "" {
-		return w.exists() && controller == cmp.Or(w.args["controller-class"], "k8s.io/ingress-nginx")
+		return w.exists() && controller == cmp.Or(w.flags["controller-class"], "k8s.io/ingress-nginx")
 	}
 	return w.exists() && w.class() == class
 }
@@ -166,10 +166,10 @@ func (c *conversion) classOf(w workload) string {
 // watchesNamespace reports whether the workload reads the Ingresses of a namespace. known is false if the input cannot
 // tell.
 func (c *conversion) watchesNamespace(w workload, namespace string) (watched, known bool) {
-	if only := w.args["watch-namespace"]; only != "" {
+	if only := w.flags["watch-namespace"]; only != "" {
 		return only == namespace, !strings.Contains(only, "$")
 	}
-	selector, err := labels.Parse(w.args["watch-namespace-selector"])
+	selector, err := labels.Parse(w.flags["watch-namespace-selector"])
 	if err != nil || selector.Empty() {
 		return true, err == nil
 	}
@@ -178,10 +178,11 @@ func (c *conversion) watchesNamespace(w workload, namespace string) (watched, kn
 	return known && selector.Matches(labels.Merge(o.GetLabels(), name)), known
 }
 
-// reportIfUnwatched reports whether --watch-namespace may hide the Services and ConfigMaps of a namespace from
-// ingress-nginx. If so, it records that as the verdict for field. --watch-namespace-selector affects only Ingresses.
+// reportIfUnwatched returns true if --watch-namespace may hide the Services and ConfigMaps of a namespace from
+// ingress-nginx. It then also records that in the notes, as the verdict for the given field. It ignores
+// --watch-namespace-selector, which affects only Ingresses.
 func (w workload) reportIfUnwatched(namespace string, notes *convert.Notes, field string) bool {
-	switch only := w.args["watch-namespace"]; {
+	switch only := w.flags["watch-namespace"]; {
 	case only == "" || only == namespace:
 		return false
 	case strings.Contains(only, "$"):
@@ -193,8 +194,8 @@ func (w workload) reportIfUnwatched(namespace string, notes *convert.Notes, fiel
 	return true
 }
 
-// isOnAllAddresses reports whether a container port has a host port that is open on all addresses of the node.
-func isOnAllAddresses(p corev1.ContainerPort) bool {
+// hasHostPortOnAllAddresses reports whether a container port has a host port that is open on all addresses of the node.
+func hasHostPortOnAllAddresses(p corev1.ContainerPort) bool {
 	return p.HostPort != 0 && slices.Contains([]string{"", "0.0.0.0", "::"}, p.HostIP)
 }
 
@@ -203,8 +204,8 @@ func isOnAllAddresses(p corev1.ContainerPort) bool {
 func (w workload) opensHTTPOnNodes() bool {
 	open := false
 	for _, p := range w.ports {
-		if p.HostPort != 0 && w.schemeOf(corev1.ServicePort{Port: p.ContainerPort}) != "" {
-			open = isOnAllAddresses(p)
+		if p.HostPort != 0 && w.schemeOfServicePort(corev1.ServicePort{Port: p.ContainerPort}) != "" {
+			open = hasHostPortOnAllAddresses(p)
 			if !open {
 				break
 			}

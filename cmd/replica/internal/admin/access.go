@@ -19,8 +19,8 @@ type Authorizer interface {
 	Name(ctx context.Context, token string) (string, error)
 }
 
-// probePaths lists the paths that need no credentials. The response body may name replicas and volumes, so only clients
-// that may read /v1/view get it. All other clients get only the status code.
+// probePaths lists the paths that need no credentials. Their response bodies may name replicas and volumes, so only
+// clients that are allowed to read /v1/view get the body. All other clients get only the status code.
 var probePaths = []string{"/livez", "/readyz", "/healthz"}
 
 // bearerToken returns the request's bearer token, or "" if it has none.
@@ -32,7 +32,8 @@ func bearerToken(req *http.Request) string {
 	return strings.TrimSpace(token)
 }
 
-// requireToken wraps h so that it receives only probes, and requests that their bearer token authorizes.
+// requireToken returns a handler that passes a request to h only if the request's bearer token authorizes it, or if its
+// path is in probePaths.
 func requireToken(h http.Handler, users Authorizer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		token := bearerToken(req)
@@ -51,13 +52,13 @@ func requireToken(h http.Handler, users Authorizer) http.Handler {
 			return
 		}
 		method, path := req.Method, req.URL.Path
-		// Authorize a plan like a read, so that CI needs no permission to POST.
+		// POST /v1/plan changes nothing. Authorize it as GET /v1/explain, so that CI jobs need no permission to POST.
 		if method == http.MethodPost && path == "/v1/plan" {
 			method, path = http.MethodGet, "/v1/explain"
 		}
 		if err := users.Check(req.Context(), token, method, path); err != nil {
 			err = authError(err)
-			http.Error(w, err.Error(), statusOf(err))
+			http.Error(w, err.Error(), httpStatusOf(err))
 			return
 		}
 		h.ServeHTTP(w, req)
@@ -86,8 +87,9 @@ type user struct {
 	claimedName string // sent by the client, and not verified
 }
 
-// String returns the user's name for the history. The claimed name is used only if the token does not identify a
-// person. People whose kubeconfig has no token all share one ServiceAccount.
+// String returns the user's name for the history: normally the owner of the token. It uses the name that the client
+// claims if there is no token, or if the token belongs to the ServiceAccount fleetgate-cli. All people whose kubeconfig
+// has no token share that ServiceAccount.
 func (u user) String() string {
 	stated := truncate(u.claimedName, 64)
 	if stated != "" && strings.HasSuffix(u.tokenOwner, ":fleetgate-cli") {
@@ -99,9 +101,9 @@ func (u user) String() string {
 // truncate shortens s to at most n bytes of valid UTF-8.
 func truncate(s string, n int) string { return strings.ToValidUTF8(s[:min(len(s), n)], "") }
 
-// identifyUser returns the sender of the request. If the token's owner cannot be determined, it returns an error, and
-// the action is refused.
-func (c *call) identifyUser() (u user, err error) {
+// identifyUser returns the sender of the request. It returns an error if the token's owner cannot be determined, and
+// the caller must then refuse the request.
+func (c *endpointCall) identifyUser() (u user, err error) {
 	u.claimedName, _ = url.PathUnescape(c.req.Header.Get(api.UserHeader)) // "" if it is malformed
 	if c.authorizer == nil {
 		return u, nil
@@ -112,12 +114,12 @@ func (c *call) identifyUser() (u user, err error) {
 	return u, nil
 }
 
-type userKey struct{}
+type userContextKey struct{}
 
-// User returns the name of the user who requested a Mutation. ctx is the Mutation's context, and stated is the user
+// User returns the name of the user who requested a Mutation. ctx is the Mutation's context, and nameInBody is the user
 // name in the request body, if any.
-func User(ctx context.Context, stated string) string {
-	u, _ := ctx.Value(userKey{}).(user)
-	u.claimedName = cmp.Or(stated, u.claimedName)
+func User(ctx context.Context, nameInBody string) string {
+	u, _ := ctx.Value(userContextKey{}).(user)
+	u.claimedName = cmp.Or(nameInBody, u.claimedName)
 	return u.String()
 }

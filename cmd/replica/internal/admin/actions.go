@@ -72,8 +72,8 @@ func DescribeUpgradeFinish(q api.FinishRequest) Action {
 	return groupAction("finished the upgrade")
 }
 
-// DescribeFleetChange describes a change to the list of a Gateway's proxies. The action is routine, because `fleetgate
-// dev` makes this change frequently.
+// DescribeFleetChange describes a change to the list of a Gateway's proxies. It sets Action.Routine, so that the
+// frequent changes by `fleetgate dev` do not fill the history.
 func DescribeFleetChange(q api.FleetRequest) Action {
 	cluster, namespace, name := record.SplitName(q.Name)
 	return Action{Cluster: cluster, Kind: "Fleet", Name: namespace + "/" + name, Routine: true,
@@ -104,7 +104,7 @@ func DescribeRegistration(q api.RegisterRequest) Action {
 	return clusterAction(q.Cluster, "registered")
 }
 
-// ClusterDescriber returns a function that describes any request about a member cluster with the given note.
+// ClusterDescriber returns a function that turns a request about a member cluster into an Action with the given note.
 func ClusterDescriber(note string) func(api.ClusterRequest) Action {
 	return func(q api.ClusterRequest) Action { return clusterAction(q.Cluster, note) }
 }

@@ -19,9 +19,9 @@ import (
 // recordReader returns a record from the store, or nil if the record does not exist.
 type recordReader func(record.Key) (*store.Record, error)
 
-// findDrift returns the objects that differ between the member clusters that have the object's namespace, sorted by
-// namespace, kind and name. If the query gives a namespace or name, and only one cluster has the object's namespace,
-// findDrift compares all clusters.
+// findDrift returns the objects that differ between member clusters, sorted by namespace, kind and name. It normally
+// compares an object only across the clusters in which the object's namespace exists. If only one cluster has that
+// namespace, and the query selects a namespace or a name, it compares the object across all clusters.
 func findDrift(ctx context.Context, state *assemble.State, get recordReader, q api.HistoryQuery) ([]api.Drift, error) {
 	objects := map[record.Key]bool{}       // keys with Cluster cleared
 	spaces := map[string]map[string]bool{} // for each namespace, the clusters that have it
@@ -65,7 +65,7 @@ func findDrift(ctx context.Context, state *assemble.State, get recordReader, q a
 // variant is a version of an object, with the clusters that serve it.
 type variant struct {
 	changes.Version
-	hash        string // the content hash in the first cluster
+	hash        string // the content hash in the first of the clusters
 	fingerprint string
 	degraded    bool
 	clusters    []string
@@ -77,7 +77,7 @@ func variantOf(state *assemble.State, k record.Key, served assemble.InEffect,
 	v.Cluster, v.hash, v.degraded = k.Cluster, served.Hash, served.Degraded
 	v.Payload, err = record.Marshal(served.Value)
 	if err == nil {
-		v.Payload, err = words.normalize(state, k, v.Payload)
+		v.Payload, err = words.unifyWording(state, k, v.Payload)
 	}
 	if err == nil {
 		v.fingerprint, err = v.Fingerprint(k.Kind)
@@ -131,8 +131,8 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	return out, nil
 }
 
-// withSpec returns a route's variant with the payload from the store, because the assembled state does not keep specs.
-// If the store no longer has that content, it returns v unchanged.
+// withSpec returns v with the payload from the store if v is a version of a route, because the assembled state omits
+// the specs of routes. If the store no longer has that version, it returns v unchanged.
 func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key, words settingTexts) variant {
 	k.Cluster = v.Cluster
 	if k.Kind != record.KindRoute {
@@ -146,7 +146,7 @@ func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key,
 		if c == nil || c.Hash != v.hash {
 			continue
 		}
-		if payload, err := words.normalize(state, k, c.Payload); err == nil {
+		if payload, err := words.unifyWording(state, k, c.Payload); err == nil {
 			v.Payload = payload
 		}
 	}

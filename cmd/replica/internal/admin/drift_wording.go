@@ -11,18 +11,18 @@ import (
 )
 
 // settingTexts holds the first display text that was seen for each policy setting. The records of two member clusters
-// may come from releases that word the same setting differently. Settings are therefore compared by their policies'
-// specs.
+// may come from releases that word the same setting differently, which must not count as drift. Settings that stem from
+// identical parts of a policy's spec are therefore all given the same text.
 type settingTexts map[settingKey]string
 
 // settingKey identifies a setting by the part of the policy's spec that it describes.
 type settingKey struct {
-	field, spec string
-	ordinal     int // position among the policy's settings for the same field
+	field, specJSON string
+	ordinal         int // position among the policy's settings for the same field
 }
 
-// normalize returns a record's payload with the text of each policy setting replaced by the first text seen for it.
-func (w settingTexts) normalize(state *assemble.State, k record.Key, payload []byte) ([]byte, error) {
+// unifyWording returns a record's payload with the text of each policy setting replaced by the first text seen for it.
+func (w settingTexts) unifyWording(state *assemble.State, k record.Key, payload []byte) ([]byte, error) {
 	value, err := record.Decode(k.Kind, payload)
 	policies := record.PoliciesIn(value)
 	if err != nil || len(policies) == 0 {
@@ -42,7 +42,7 @@ func (w settingTexts) normalize(state *assemble.State, k record.Key, payload []b
 			seen[s.Field]++
 			if text, known := w[id]; known {
 				a.Settings[i].Value = text
-			} else if id.spec != "" {
+			} else if id.specJSON != "" {
 				w[id] = s.Value
 			}
 		}

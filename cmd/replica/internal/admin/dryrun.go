@@ -10,14 +10,14 @@ import (
 )
 
 // actionContext returns the context in which an action runs.
-func (c *call) actionContext(ctx context.Context, by user) context.Context {
-	ctx = context.WithValue(context.WithValue(ctx, userKey{}, by), fieldsKey{}, c.fields)
+func (c *endpointCall) actionContext(ctx context.Context, by user) context.Context {
+	ctx = context.WithValue(context.WithValue(ctx, userContextKey{}, by), bodyFieldsContextKey{}, c.fields)
 	return group.WithDryRun(ctx, c.dryRun)
 }
 
 // respondToDryRun responds to a dry run that has passed its checks. The response describes the action, and includes the
 // answer that the handler produced before it stopped.
-func (c *call) respondToDryRun(a Action, answer any) error {
+func (c *endpointCall) respondToDryRun(a Action, answer any) error {
 	out := api.DryRun{APIVersion: api.Version, Kind: "DryRun"}
 	if a.Note != "" {
 		out.Action = strings.TrimSpace(a.Kind+" "+a.Name) + ": " + a.Note

@@ -64,32 +64,32 @@ const (
 	Time // RFC 3339
 )
 
-// Handler handles the requests of an endpoint. Its constructors derive the request and response types from their
-// arguments.
+// Handler handles the requests of an endpoint. Constructors such as Get, Query and Mutation derive the request and
+// response types from the signature of the function that they are given.
 type Handler struct {
-	serve          func(*call) error
-	body, response content
+	serve          func(*endpointCall) error
+	body, response bodyFormat
 	mutates        bool
 	paged          bool
 	describeAction func(body any) Action // nil if the handler records no action
 }
 
-// content describes the body of a request or response. The zero value means that there is no body.
-type content struct {
+// bodyFormat describes the body of a request or response. The zero value means that there is no body.
+type bodyFormat struct {
 	mediaType string
 	goType    reflect.Type // nil if the body is not JSON
 }
 
-const jsonType = "application/json"
+const jsonMediaType = "application/json"
 
 // None is the response type of an endpoint that returns 204 No Content.
 type None struct{}
 
-func jsonContent[T any]() content {
+func jsonContent[T any]() bodyFormat {
 	if t := reflect.TypeFor[T](); t != reflect.TypeFor[None]() {
-		return content{jsonType, t}
+		return bodyFormat{jsonMediaType, t}
 	}
-	return content{}
+	return bodyFormat{}
 }
 
 // Body returns the type of the request body, or nil if the endpoint takes no JSON body.
@@ -106,16 +106,16 @@ func (h Handler) Action(body any) Action {
 	return h.describeAction(body)
 }
 
-// Get returns the handler of a GET without parameters.
+// Get returns the handler of a GET request without query parameters.
 func Get[A any](read func(context.Context) (A, error)) Handler {
 	return Query(func(string) (None, error) { return None{}, nil },
 		func(ctx context.Context, _ None) (A, error) { return read(ctx) })
 }
 
-// Query returns the handler of a GET with parameters. parse receives the URL's query, and its errors are returned to
-// the client with status 400.
+// Query returns the handler of a GET request with query parameters. The function parse receives the raw query string.
+// If it fails, the client gets the error with status 400.
 func Query[Q, A any](parse func(string) (Q, error), read func(context.Context, Q) (A, error)) Handler {
-	return Handler{response: jsonContent[A](), serve: func(c *call) error {
+	return Handler{response: jsonContent[A](), serve: func(c *endpointCall) error {
 		q, err := parse(c.req.URL.RawQuery)
 		if err != nil {
 			return Errorf(http.StatusBadRequest, "%w", err)
@@ -124,10 +124,10 @@ func Query[Q, A any](parse func(string) (Q, error), read func(context.Context, Q
 	}}
 }
 
-// Paged is like Query, but read returns one page of a list. If read also returns a token, the Link header holds the URL
-// of the next page (RFC 8288), with the token in the parameter "continue".
+// Paged is like Query, but the function read returns one page of a list, and a token for the next page. If the token is
+// not empty, the Link header (RFC 8288) holds the URL of the next page, with the token in the parameter "continue".
 func Paged[Q, T any](parse func(string) (Q, error), read func(context.Context, Q) ([]T, string, error)) Handler {
-	return Handler{response: jsonContent[[]T](), paged: true, serve: func(c *call) error {
+	return Handler{response: jsonContent[[]T](), paged: true, serve: func(c *endpointCall) error {
 		return Query(parse, func(ctx context.Context, q Q) ([]T, error) {
 			items, token, err := read(ctx, q)
 			if token != "" {
@@ -142,33 +142,34 @@ func Paged[Q, T any](parse func(string) (Q, error), read func(context.Context, Q
 
 // ReadOnlyPost returns the handler of a POST that changes nothing.
 func ReadOnlyPost[Q, A any](read func(context.Context, Q) (A, error)) Handler {
-	return Handler{body: jsonContent[Q](), response: jsonContent[A](), serve: func(c *call) error {
+	return Handler{body: jsonContent[Q](), response: jsonContent[A](), serve: func(c *endpointCall) error {
 		var q Q
-		if err := c.decode(&q); err != nil {
+		if err := c.decodeBody(&q); err != nil {
 			return err
 		}
 		return respondWith(c, func(ctx context.Context) (A, error) { return read(ctx, q) })
 	}}
 }
 
-// Mutation returns the handler of a POST that changes state. If do succeeds, the action that describe returns is
-// recorded in the history.
+// Mutation returns the handler of a POST that changes state. If the function apply succeeds, the Action that the
+// function describe returns is recorded in the history.
 //
-// do must set its own timeout. It keeps running if the client disconnects, so that no action is carried out without
-// being recorded. If group.IsDryRun(ctx) is true, do must return before it changes anything.
-func Mutation[Q, A any](do func(context.Context, Q) (A, error), describe func(Q) Action) Handler {
-	serve := func(c *call) error {
+// The context passed to apply is not cancelled when the client disconnects, so that no action is carried out without
+// being recorded. apply must therefore set its own timeout. If group.IsDryRun(ctx) is true, apply must return before it
+// changes anything.
+func Mutation[Q, A any](apply func(context.Context, Q) (A, error), describe func(Q) Action) Handler {
+	serve := func(c *endpointCall) error {
 		by, err := c.identifyUser()
 		if err != nil {
 			return err
 		}
 		var q Q
-		if err := c.decode(&q); err != nil {
+		if err := c.decodeBody(&q); err != nil {
 			return err
 		}
 		var answer A
-		err = c.serialize(func(ctx context.Context) (err error) {
-			if answer, err = do(c.actionContext(context.WithoutCancel(ctx), by), q); err == nil && !c.dryRun {
+		err = c.runSeriallyIfNeeded(func(ctx context.Context) (err error) {
+			if answer, err = apply(c.actionContext(context.WithoutCancel(ctx), by), q); err == nil && !c.dryRun {
 				c.journal.record(ctx, c.actionCommand(by, describe(q)))
 			}
 			return err
@@ -192,22 +193,22 @@ type Archive interface {
 }
 
 const (
-	archiveType     = "application/x-tar"
-	transferTimeout = 30 * time.Minute
+	archiveMediaType = "application/x-tar"
+	downloadTimeout  = 30 * time.Minute
 )
 
 // Download returns the handler of a POST that answers with an archive. The action is recorded before anything is sent.
 func Download[Q any, A Archive](open func(context.Context, Q) (A, error), describe func(Q) Action) Handler {
-	serve := func(c *call) error {
+	serve := func(c *endpointCall) error {
 		var q Q
-		if err := c.decode(&q); err != nil {
+		if err := c.decodeBody(&q); err != nil {
 			return err
 		}
 		by, err := c.identifyUser()
 		if err != nil {
 			return err
 		}
-		return c.serialize(func(ctx context.Context) error {
+		return c.runSeriallyIfNeeded(func(ctx context.Context) error {
 			archive, err := open(ctx, q)
 			if err != nil {
 				return err
@@ -217,23 +218,24 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 				return c.respondToDryRun(describe(q), None{})
 			}
 			c.journal.record(ctx, c.actionCommand(by, describe(q)))
-			_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(transferTimeout))
-			c.w.Header().Set("Content-Type", archiveType)
-			if err := archive.Archive(c.w); err != nil { // The client notices that the archive is truncated.
+			_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(downloadTimeout))
+			c.w.Header().Set("Content-Type", archiveMediaType)
+			// The status is already sent, but the client notices that the archive is truncated.
+			if err := archive.Archive(c.w); err != nil {
 				c.log.Warn("an archive was not sent completely", "to", c.req.RemoteAddr, "err", err)
 			}
 			return nil
 		})
 	}
-	return Handler{body: jsonContent[Q](), response: content{mediaType: archiveType}, serve: serve, mutates: true,
+	return Handler{body: jsonContent[Q](), response: bodyFormat{mediaType: archiveMediaType}, serve: serve, mutates: true,
 		describeAction: func(q any) Action { return describe(q.(Q)) }}
 }
 
-// Upload returns the handler of a POST whose body is an archive that replaces the replica's state. If accept succeeds,
-// the handler responds and calls restart. The action is recorded after the restart, in the history of the new state.
-// accept must not change anything if group.IsDryRun is true.
+// Upload returns the handler of a POST whose body is an archive that replaces the replica's state. If the function
+// accept succeeds, the handler responds and calls restart. The action is recorded after the restart, in the history of
+// the new state. accept must not change anything if group.IsDryRun is true.
 func Upload(accept func(context.Context, io.Reader) error, action Action, restart func()) Handler {
-	serve := func(c *call) error {
+	serve := func(c *endpointCall) error {
 		by, err := c.identifyUser()
 		if err == nil {
 			err = accept(c.actionContext(c.req.Context(), by), c.req.Body)
@@ -250,19 +252,19 @@ func Upload(accept func(context.Context, io.Reader) error, action Action, restar
 		restart()
 		return nil
 	}
-	return Handler{body: content{mediaType: archiveType}, serve: serve, mutates: true,
+	return Handler{body: bodyFormat{mediaType: archiveMediaType}, serve: serve, mutates: true,
 		describeAction: func(any) Action { return action }}
 }
 
 // Raw returns a read-only handler that lets h write the response itself. h must report errors with http.Error.
 func Raw(mediaType string, h http.Handler) Handler {
-	return Handler{response: content{mediaType: mediaType}, serve: func(c *call) error {
-		return c.serialize(func(context.Context) error { h.ServeHTTP(c.w, c.req); return nil })
+	return Handler{response: bodyFormat{mediaType: mediaType}, serve: func(c *endpointCall) error {
+		return c.runSeriallyIfNeeded(func(context.Context) error { h.ServeHTTP(c.w, c.req); return nil })
 	}}
 }
 
 // WithResponseType declares that a Raw handler responds with JSON of the same type as example.
 func (h Handler) WithResponseType(example any) Handler {
-	h.response = content{jsonType, reflect.TypeOf(example)}
+	h.response = bodyFormat{jsonMediaType, reflect.TypeOf(example)}
 	return h
 }

@@ -26,7 +26,7 @@ type statusError struct {
 func (e statusError) HTTPStatus() int { return e.status }
 func (e statusError) Unwrap() error   { return e.error }
 
-func statusOf(err error) int {
+func httpStatusOf(err error) int {
 	var known interface{ HTTPStatus() int }
 	if errors.As(err, &known) {
 		return known.HTTPStatus()
@@ -34,11 +34,11 @@ func statusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-// acceptsJSON reports whether the Accept header lists JSON explicitly. A wildcard does not count, because the CLIs of
-// earlier releases print the body of an error verbatim.
+// acceptsJSON reports whether the Accept header lists JSON explicitly, so that errors may be sent as JSON. A wildcard
+// does not count, because the CLIs of earlier releases print the body of an error verbatim, and need plain text.
 func acceptsJSON(h http.Header) bool {
 	for entry := range strings.SplitSeq(strings.Join(h.Values("Accept"), ","), ",") {
-		if kind, parameters, err := mime.ParseMediaType(entry); err == nil && kind == jsonType {
+		if kind, parameters, err := mime.ParseMediaType(entry); err == nil && kind == jsonMediaType {
 			weight, err := strconv.ParseFloat(parameters["q"], 64)
 			return err != nil || weight > 0
 		}
@@ -50,22 +50,22 @@ func acceptsJSON(h http.Header) bool {
 // handlers write.
 type jsonErrorWriter struct {
 	http.ResponseWriter
-	status  int // status of the error being written, or 0 if there is none
-	message strings.Builder
+	errorStatus int // status of the error being written, or 0 if there is none
+	message     strings.Builder
 }
 
 // WriteHeader implements http.ResponseWriter.
 func (w *jsonErrorWriter) WriteHeader(status int) {
 	if status >= http.StatusBadRequest && strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
-		w.status = status
-		w.Header().Set("Content-Type", jsonType)
+		w.errorStatus = status
+		w.Header().Set("Content-Type", jsonMediaType)
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
 func (w *jsonErrorWriter) Write(b []byte) (int, error) {
-	if w.status != 0 {
+	if w.errorStatus != 0 {
 		return w.message.Write(b)
 	}
 	return w.ResponseWriter.Write(b)
@@ -74,11 +74,11 @@ func (w *jsonErrorWriter) Write(b []byte) (int, error) {
 // Unwrap returns the underlying writer, for http.ResponseController.
 func (w *jsonErrorWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// finish sends the error, if there is one.
-func (w *jsonErrorWriter) finish() {
-	if w.status != 0 {
-		_ = json.NewEncoder(w.ResponseWriter).Encode(api.Error{APIVersion: api.Version, Kind: "Error", Code: w.status,
-			Reason:  strings.ReplaceAll(http.StatusText(w.status), " ", ""),
+// flushError writes the buffered error message as JSON, if the response is an error.
+func (w *jsonErrorWriter) flushError() {
+	if w.errorStatus != 0 {
+		_ = json.NewEncoder(w.ResponseWriter).Encode(api.Error{APIVersion: api.Version, Kind: "Error", Code: w.errorStatus,
+			Reason:  strings.ReplaceAll(http.StatusText(w.errorStatus), " ", ""),
 			Message: strings.TrimSpace(w.message.String())})
 	}
 }

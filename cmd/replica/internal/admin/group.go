@@ -20,11 +20,12 @@ type Group interface {
 	CallLeader(ctx context.Context, name string, body []byte) ([]byte, error)
 }
 
-// Membership returns the replica's group. If the replica is not in a group, it returns an error that has the reason and
-// an HTTP status.
+// Membership returns the replica's Raft group. If the replica is not in a group, it returns an error that explains why,
+// and that carries an HTTP status.
 type Membership func() (Group, error)
 
-// ForwardToLeader returns a function that sends its request as JSON to the named call on the leader.
+// ForwardToLeader returns a function that sends a request to the leader, as JSON, and decodes the answer. call is the
+// name under which the leader has registered the handler.
 func ForwardToLeader[Q, A any](member Membership, call string) func(context.Context, Q) (A, error) {
 	return func(ctx context.Context, q Q) (answer A, err error) {
 		g, err := member()
@@ -51,7 +52,8 @@ func ForwardToLeader[Q, A any](member Membership, call string) func(context.Cont
 // restarted.
 const leaderWaitTimeout = 5 * time.Second
 
-// callLeader is like g.CallLeader, but retries while there is no leader. Call handlers tolerate being run twice.
+// callLeader is like g.CallLeader, but retries while there is no leader. Retrying is safe, because the handlers of
+// calls tolerate being run twice.
 func callLeader(ctx context.Context, g Group, call string, body []byte) ([]byte, error) {
 	for deadline := time.Now().Add(leaderWaitTimeout); ; {
 		out, err := g.CallLeader(ctx, call, body)

@@ -17,9 +17,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// clockSkew is how much the clocks of replicas may differ. History entries are in log order, but each entry's time
-// comes from the replica that compiled it.
-const clockSkew = time.Minute
+// maxClockSkew is how much the clocks of replicas are assumed to differ at most. History entries are in log order, but
+// their timestamps come from different replicas, and can be out of order by this much.
+const maxClockSkew = time.Minute
 
 // History returns one page of the changes that match a query, newest first. It also returns the token of the next page,
 // or "" on the last page.
@@ -37,10 +37,11 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 		if ctx.Err() != nil {
 			return false
 		}
-		c := entryOf(p)
+		c := toAPIChange(p)
 		if !q.Since.IsZero() && p.Time != 0 && c.Time.Before(q.Since) {
-			// An old action does not end the scan, because it may have waited for a leader before it entered the log.
-			return p.Action != nil || c.Time.After(q.Since.Add(-clockSkew))
+			// Stop at the first entry that is older than q.Since by more than the clock skew. Do not stop at an
+			// operator's action: it may have waited long for a leader, so newer timestamps can precede it in the log.
+			return p.Action != nil || c.Time.After(q.Since.Add(-maxClockSkew))
 		}
 		if q.Continue > 0 && p.End > q.Continue || !matchesQuery(q, c) {
 			return true
@@ -50,7 +51,8 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 			return true
 		}
 		if len(found) == q.Limit {
-			// Use End as the token: it is the same on every replica, and several entries can share an index.
+			// The token is p.End, the entry's end offset in the history. It is the same on every replica, and unlike
+			// the index, it is unique to the entry.
 			next = fmt.Sprint(p.End)
 			return false
 		}
@@ -65,7 +67,8 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	return found, next, nil
 }
 
-// addLiveness adds the time at which each change went live. It skips entries about a whole cluster or the group.
+// addLiveness sets the Live field of each change, which tells whether and when it reached the proxies. It skips
+// operators' actions, and entries about a whole cluster.
 func (r Inspector) addLiveness(ctx context.Context, found []api.Change, entries []propagation.Change) {
 	if r.Liveness == nil || len(found) == 0 {
 		return
@@ -77,8 +80,8 @@ func (r Inspector) addLiveness(ctx context.Context, found []api.Change, entries 
 	}
 }
 
-// entryOf converts a history entry to an api.Change, without the details of the change.
-func entryOf(p store.Past) api.Change {
+// toAPIChange converts a history entry to an api.Change, without the details of the change.
+func toAPIChange(p store.Past) api.Change {
 	c := api.Change{Index: p.Index, Cluster: p.Key.Cluster, Action: api.Changed, By: p.By}
 	if p.Time != 0 {
 		c.Time = time.Unix(p.Time, 0).UTC()
@@ -106,11 +109,12 @@ func matchesQuery(q api.HistoryQuery, c api.Change) bool {
 		(!q.Actions || c.Operation != "")
 }
 
-// withDetails returns c with a description of what changed. after is the payload that the change wrote.
+// withDetails returns c with a description of what changed. The argument after is the record's payload after the
+// change.
 func withDetails(c api.Change, p store.Past, after []byte) api.Change {
 	switch {
 	case p.Note != "" && p.Became != nil && p.Rollback != nil:
-		for _, d := range differences(p.Key.Kind, p.Rollback.Content.Payload, after) {
+		for _, d := range payloadDifferences(p.Key.Kind, p.Rollback.Content.Payload, after) {
 			c.Details = append(c.Details, changes.Difference{Text: p.Note + "; " + d.String()})
 		}
 	case p.Note != "":
@@ -122,14 +126,15 @@ func withDetails(c api.Change, p store.Past, after []byte) api.Change {
 	case p.Deleted:
 		c.Action = api.Deleted
 	default:
-		c.Details = differences(p.Key.Kind, payloadOf(p.Was), after)
+		c.Details = payloadDifferences(p.Key.Kind, payloadOf(p.Was), after)
 	}
 	c.Differences = changes.Lines(c.Details)
 	return c
 }
 
-// describeCredentialsChange describes a change to the encrypted credentials of an AccessPolicy. Their record exists
-// only while the policy is in use.
+// describeCredentialsChange describes a change to the record that holds an AccessPolicy's encrypted credentials. That
+// record exists only while the policy is in use, so its creation is described as "in use", and its deletion as "no
+// longer in use".
 func describeCredentialsChange(p store.Past, after []byte) string {
 	var s record.Secret
 	switch {
@@ -144,7 +149,8 @@ func describeCredentialsChange(p store.Past, after []byte) string {
 }
 
 // withCertificate adds certificate details to the change of a Secret: the names, the expiry, and whether the
-// certificate was valid at that time. Only the newest payload of a Secret is available.
+// certificate was valid at the time of the change. This works only for a Secret's latest change, because the store
+// keeps no older payloads of Secrets.
 func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api.Change {
 	var s record.Secret
 	if c.Kind != "Secret" || len(c.Details) != 1 || r.Decrypt == nil || record.Unmarshal(after, &s) != nil {
@@ -162,9 +168,9 @@ func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api
 	return c
 }
 
-// differences describes the change between two payloads. It cannot compare secrets, because only the newest payload of
+// payloadDifferences describes the change between two payloads. It cannot compare secrets, because only the newest payload of
 // a secret is kept.
-func differences(kind record.Kind, before, after []byte) []changes.Difference {
+func payloadDifferences(kind record.Kind, before, after []byte) []changes.Difference {
 	if kind == record.KindSecret {
 		var s record.Secret
 		if record.Unmarshal(after, &s) == nil && s.Problem != nil {

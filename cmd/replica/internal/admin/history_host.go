@@ -11,8 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hostFilter selects the changes that may affect a host. An object without a hostname matches every host, so the filter
-// looks at the object's current parents and routes instead. If they are unknown, the change is selected.
+// hostFilter selects the history entries that may affect the requests for one host. A route or listener without a
+// hostname would match every host. For these, the filter decides by the route's current parents, or by the routes
+// currently attached to the listener. If those are unknown, it selects the entry.
 type hostFilter struct {
 	host        string
 	listeners   map[record.Key][]record.Listener // for every Gateway and ListenerSet
@@ -57,7 +58,8 @@ func newHostFilter(db *store.Store, host string) (*hostFilter, error) {
 	return f, err
 }
 
-// selects reports whether a record's change from before to after may affect the host.
+// selects reports whether a change of a record may affect the host. The arguments before and after are the record's old
+// and new payloads.
 func (f *hostFilter) selects(k record.Key, before, after []byte) bool {
 	if f == nil || f.relevant[k] && !isRoutingKind(k.Kind) {
 		return true
@@ -83,8 +85,9 @@ func (f *hostFilter) mayServe(k record.Key, value any) bool {
 	return !f.hostIsNamed || f.relevant[k] || f.listeners[k] == nil
 }
 
-// matchHostnames reports whether an object has a hostname that matches the host (named), and whether the object or one
-// of its listeners has no hostname and so accepts every host (unnamed).
+// matchHostnames examines the hostnames of a route, Gateway or ListenerSet. The result named is true if one of them
+// matches f.host. The result unnamed is true if the route, or one of the listeners, has no hostname and so accepts
+// every host.
 func (f *hostFilter) matchHostnames(value any) (named, unnamed bool) {
 	var names []string
 	if r, ok := value.(*record.Route); ok {
@@ -111,8 +114,8 @@ func (f *hostFilter) parentMayServe(cluster string, p record.Parent) bool {
 	return !known
 }
 
-// listenerServes reports whether a listener receives requests for the host. TCP and UDP listeners have no hostnames, so
-// they count only if no route or listener names the host.
+// listenerServes reports whether a listener receives requests for f.host. TCP and UDP listeners have no hostnames, so
+// it assumes that they do only if no route or listener has a hostname that matches f.host.
 func (f *hostFilter) listenerServes(l record.Listener) bool {
 	if l.Protocol == "TCP" || l.Protocol == "UDP" {
 		return !f.hostIsNamed
@@ -123,20 +126,20 @@ func (f *hostFilter) listenerServes(l record.Listener) bool {
 // markRelevant marks an object's parents, references and policies as relevant. It skips the Secrets and policies that
 // belong only to listeners for other hosts.
 func (f *hostFilter) markRelevant(s routingObject) {
-	// These mark the Secrets and the listener names that belong only to other hosts.
-	foreign, sections := map[record.Key]bool{}, map[string]bool{}
+	// The first map is keyed by Secret, and the second by listener name.
+	secretOnlyForOtherHosts, listenerOnlyForOtherHosts := map[record.Key]bool{}, map[string]bool{}
 	for _, l := range record.AsGateway(s.value).Listeners {
-		sections[l.Name] = !f.listenerServes(l)
+		listenerOnlyForOtherHosts[l.Name] = !f.listenerServes(l)
 		for _, k := range l.SecretKeys {
-			was, seen := foreign[k]
-			foreign[k] = sections[l.Name] && (was || !seen)
+			was, seen := secretOnlyForOtherHosts[k]
+			secretOnlyForOtherHosts[k] = listenerOnlyForOtherHosts[l.Name] && (was || !seen)
 		}
 	}
 	for _, k := range s.refs {
-		f.relevant[k] = f.relevant[k] || !foreign[k]
+		f.relevant[k] = f.relevant[k] || !secretOnlyForOtherHosts[k]
 	}
 	for _, a := range record.PoliciesIn(s.value) {
-		if !sections[a.Section] {
+		if !listenerOnlyForOtherHosts[a.Section] {
 			f.relevant[a.Key(s.key.Cluster)] = true
 		}
 	}

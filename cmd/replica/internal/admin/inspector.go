@@ -18,7 +18,8 @@ import (
 type Inspector struct {
 	Store   *store.Store
 	Serving Serving
-	// Liveness reports when changes went live. If it is nil, the history omits that information.
+	// Liveness reports whether and when each change reached the proxies. If it is nil, the history omits that
+	// information.
 	Liveness func(context.Context, []propagation.Change) []api.Liveness
 	// Decrypt decrypts a Secret, so that the history can describe its certificate. If it is nil, certificates are not
 	// described.
@@ -50,11 +51,12 @@ func (r Inspector) Hash(context.Context) (h api.StoreHash, _ error) {
 // IndexParameter describes the query parameter that WaitForIndex reads.
 var IndexParameter = Parameter{Name: "index", Type: Integer, Doc: "wait until this replica serves this index"}
 
-// WaitForIndex wraps h so that a request waits until this replica serves the index in the parameter "index", if there
-// is one. Clients send the index of the leader's view, so that a lagging follower does not respond with stale data.
+// WaitForIndex returns a handler that waits until this replica serves the log index in the query parameter "index", if
+// that is given, and then calls h. Clients send the index from the leader's view, so that a lagging follower does not
+// respond with stale data.
 func (r Inspector) WaitForIndex(h Handler) Handler {
 	serve := h.serve
-	h.serve = func(c *call) error {
+	h.serve = func(c *endpointCall) error {
 		index, err := strconv.ParseUint(cmp.Or(c.req.URL.Query().Get("index"), "0"), 10, 64)
 		if err != nil {
 			return Errorf(http.StatusBadRequest, "index: want a number")

@@ -25,13 +25,13 @@ type Action struct {
 	Cluster    string // empty unless the action affects a single member cluster
 	Kind, Name string // the target of the action, such as a Replica
 	Note       string // what was done, in the past tense
-	// Routine means that Fleetgate's own programs also make this request. A routine action is recorded only if the
-	// request names a user.
+	// Routine means that Fleetgate's own programs also make this request automatically. To leave those requests out of
+	// the history, a routine action is recorded only if the request names a user.
 	Routine bool
 }
 
 // actionCommand returns the store command that records an action, or nil if there is nothing to record.
-func (c *call) actionCommand(by user, a Action) *store.ActionCommand {
+func (c *endpointCall) actionCommand(by user, a Action) *store.ActionCommand {
 	if a.Note == "" || a.Routine && by.String() == "" {
 		return nil
 	}
@@ -66,10 +66,10 @@ type Journal struct {
 	membership Membership
 	log        *slog.Logger
 
-	changed group.Signal // fires when pending changes
-	mu      sync.Mutex
-	pending []*store.ActionCommand // oldest first
-	closed  bool                   // if set, pending actions wait for the next start
+	changed          group.Signal // fires when pending changes
+	mu               sync.Mutex
+	pending          []*store.ActionCommand // oldest first
+	proposalsStopped bool                   // if set, pending actions wait for the next start
 }
 
 // journalStore is the part of *store.Store that a Journal uses.
@@ -122,7 +122,7 @@ func (j *Journal) record(ctx context.Context, a *store.ActionCommand) {
 // recordAfterRestart saves an action for the next process to propose, and stops this process from proposing actions.
 func (j *Journal) recordAfterRestart(a *store.ActionCommand) {
 	j.mu.Lock()
-	j.closed = true
+	j.proposalsStopped = true
 	j.mu.Unlock()
 	j.add(a)
 }
@@ -131,7 +131,9 @@ func (j *Journal) add(a *store.ActionCommand) {
 	line := slog.NewRecord(time.Now(), slog.LevelInfo, "an operator has acted", 0)
 	line.Add("user", a.By, "operation", a.Action.Operation, "kind", a.Action.Kind, "name", a.Action.Name,
 		"note", a.Note)
-	_ = j.log.Handler().Handle(context.Background(), line) // Bypass the log level, because operators can change it.
+	// Call the handler directly to bypass the log level, so that an operator cannot hide an action by raising the
+	// level.
+	_ = j.log.Handler().Handle(context.Background(), line)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
@@ -162,7 +164,7 @@ func (j *Journal) setPending(pending []*store.ActionCommand) {
 func (j *Journal) oldestPending() *store.ActionCommand {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.closed || len(j.pending) == 0 {
+	if j.proposalsStopped || len(j.pending) == 0 {
 		return nil
 	}
 	return j.pending[0]
@@ -188,7 +190,8 @@ func (j *Journal) Run(ctx context.Context) error {
 	return nil
 }
 
-// propose commits the oldest action, or drops it if the format level does not allow it.
+// propose commits the oldest pending action, which the caller passes in, and removes it from the pending list. At
+// format levels below format.OperatorActions, it removes the action without committing it.
 func (j *Journal) propose(ctx context.Context, a *store.ActionCommand) error {
 	g, err := j.membership()
 	if err != nil {
@@ -196,7 +199,8 @@ func (j *Journal) propose(ctx context.Context, a *store.ActionCommand) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	// Catch up first: the action may have raised the format level, and a follower learns of that late.
+	// Catch up with the leader before reading the format level. The action itself may have raised the level, and this
+	// replica may not have applied that change yet.
 	index, err := g.AskCommitIndex(ctx)
 	if err == nil {
 		err = j.db.WaitApplied(ctx, index)

@@ -71,7 +71,7 @@ func (l *LogLevel) set(level slog.Level, d time.Duration) {
 	timer = time.AfterFunc(d, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.resetTimer == timer { // Otherwise the timer fired while another level was being set.
+		if l.resetTimer == timer { // Otherwise a later call of set has replaced this timer, but too late to stop it.
 			l.set(l.configured, 0)
 		}
 	})
@@ -105,8 +105,8 @@ func (l LogLevels) Set(ctx context.Context, q api.LogLevelRequest) ([]api.LogLev
 	return levels, err
 }
 
-// ask sends a request to the replica that it names, or to all replicas. If the error is nil, there is at least one
-// result.
+// ask sends a request to the replica q.Replica, or to all replicas if that is empty. If the error is nil, there is at
+// least one result.
 func (l LogLevels) ask(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
 	ids, apply := []string{l.Pod}, func(ctx context.Context, _ string) (api.LogLevel, error) {
 		return l.Local.Apply(ctx, q)

@@ -66,7 +66,7 @@ func TestLogLevelsOfAGroup(t *testing.T) {
 		{api.LogLevelRequest{Level: "debug", Seconds: 1 << 62}, http.StatusBadRequest, "WARN WARN"},
 	} {
 		_, err := all.Set(t.Context(), c.q)
-		if (err != nil) != (c.status != 0) || err != nil && statusOf(err) != c.status {
+		if (err != nil) != (c.status != 0) || err != nil && httpStatusOf(err) != c.status {
 			t.Errorf("%+v: %v, want the status %d", c.q, err, c.status)
 		}
 		if got := fmt.Sprint(g.levels["a"].Level(), g.levels["b"].Level()); got != c.want {

@@ -19,7 +19,7 @@ type Object = map[string]any
 
 // OpenAPI returns the OpenAPI 3.0 description of the given endpoints.
 func OpenAPI(table []Endpoint) Object {
-	types, paths := schemas{}, map[string]Object{}
+	types, paths := schemasByName{}, map[string]Object{}
 	for _, e := range table {
 		at := strings.NewReplacer("{$}", "", "...}", "}").Replace(e.Path())
 		if paths[at] == nil {
@@ -34,15 +34,15 @@ func OpenAPI(table []Endpoint) Object {
 		"components": Object{"schemas": types, "securitySchemes": Object{"token": token}}}
 }
 
-// schemas holds the schemas of named structs.
-type schemas map[string]Object
+// schemasByName holds the schemas of named structs.
+type schemasByName map[string]Object
 
 var (
-	wordPattern     = regexp.MustCompile(`[A-Za-z0-9]+`)
-	wildcardPattern = regexp.MustCompile(`\{(\w+)`)
+	wordPattern         = regexp.MustCompile(`[A-Za-z0-9]+`)
+	pathWildcardPattern = regexp.MustCompile(`\{(\w+)`)
 )
 
-func (s schemas) operation(e Endpoint) Object {
+func (s schemasByName) operation(e Endpoint) Object {
 	id := strings.ToLower(e.Method())
 	for _, word := range wordPattern.FindAllString(strings.TrimPrefix(e.Path(), "/v1/"), -1) {
 		id += strings.ToUpper(word[:1]) + word[1:]
@@ -50,7 +50,7 @@ func (s schemas) operation(e Endpoint) Object {
 	if strings.HasSuffix(e.Path(), "/") {
 		id += "Index"
 	}
-	op := Object{"operationId": id, "description": e.Doc, "parameters": parametersOf(e),
+	op := Object{"operationId": id, "description": e.Doc, "parameters": openAPIParameters(e),
 		"responses": s.responses(e.Handler)}
 	if e.Role != Probe {
 		op["security"], op["x-cluster-role"] = []Object{{"token": []string{}}}, e.Role
@@ -69,9 +69,9 @@ var parameterSchemas = map[Type]Object{
 	Time:    {"type": "string", "format": "date-time"},
 }
 
-func parametersOf(e Endpoint) []Object {
+func openAPIParameters(e Endpoint) []Object {
 	out := []Object{}
-	for _, match := range wildcardPattern.FindAllStringSubmatch(e.Path(), -1) {
+	for _, match := range pathWildcardPattern.FindAllStringSubmatch(e.Path(), -1) {
 		out = append(out, Object{"name": match[1], "in": "path", "required": true, "schema": parameterSchemas[String]})
 	}
 	for _, p := range e.parameters() {
@@ -81,9 +81,9 @@ func parametersOf(e Endpoint) []Object {
 	return out
 }
 
-func (s schemas) responses(h Handler) Object {
+func (s schemasByName) responses(h Handler) Object {
 	failure := s.content(jsonContent[api.Error]())
-	maps.Copy(failure, s.content(content{mediaType: "text/plain"}))
+	maps.Copy(failure, s.content(bodyFormat{mediaType: "text/plain"}))
 	out := Object{"default": Object{"content": failure,
 		"description": "An error: in JSON if the header Accept names application/json, else in plain text."}}
 	if h.response.mediaType == "" {
@@ -99,7 +99,7 @@ func (s schemas) responses(h Handler) Object {
 	return out
 }
 
-func (s schemas) content(c content) Object {
+func (s schemasByName) content(c bodyFormat) Object {
 	schema := Object{"type": "string"}
 	if c.goType != nil {
 		schema = s.schemaFor(c.goType)
@@ -110,7 +110,7 @@ func (s schemas) content(c content) Object {
 }
 
 // schemaFor returns the schema of a type's encoding/json representation.
-func (s schemas) schemaFor(t reflect.Type) Object {
+func (s schemasByName) schemaFor(t reflect.Type) Object {
 	switch pointer := reflect.PointerTo(t); {
 	case t == reflect.TypeFor[time.Time]():
 		return Object{"type": "string", "format": "date-time"}
@@ -144,7 +144,7 @@ func (s schemas) schemaFor(t reflect.Type) Object {
 }
 
 // structSchema returns a reference to the schema of a struct, or the schema itself if the struct has no name.
-func (s schemas) structSchema(t reflect.Type) Object {
+func (s schemasByName) structSchema(t reflect.Type) Object {
 	name, schema := schemaName(t), Object{"type": "object"}
 	if s[name] == nil {
 		if name != "" {

@@ -9,8 +9,8 @@ import (
 )
 
 // Page selects the objects for one page of a view. A continue token names the last object of its page rather than an
-// offset. An object that exists throughout therefore appears on exactly one page, even if other objects are created or
-// deleted between requests.
+// offset. Even if objects are created or deleted between requests, each object that exists during all requests
+// therefore appears on exactly one page.
 type Page struct {
 	remaining int          // how many more objects fit; negative means unlimited
 	after     api.Position // position of the previous page's last object
@@ -29,14 +29,15 @@ func NewPage(q api.Query) *Page {
 	return p
 }
 
-// Keys yields the keys from the view's next list that belong on the page, until the page is full. For every page of a
-// query, the caller must pass the same lists in the same order. The function keys is called only if it is needed.
-func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
+// Keys yields those keys of one list that belong on the page, until the page is full. A view consists of several lists,
+// such as Gateways and routes. The caller calls Keys once for each, in the same order for every page of a query.
+// listKeys is called only if the page may include a part of its list.
+func (p *Page) Keys(listKeys func() []record.Key) iter.Seq[record.Key] {
 	p.listsSeen++
 	if p.hasMore || p.listsSeen < p.after.List {
 		return slices.Values([]record.Key(nil))
 	}
-	all := keys()
+	all := listKeys()
 	if p.remaining < 0 && p.after.List == 0 {
 		return slices.Values(all)
 	}
@@ -63,7 +64,7 @@ func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
 // Count records that the object for the last yielded key was added to the page.
 func (p *Page) Count() { p.remaining-- }
 
-// Last returns the position of the last key.
+// Last returns the position of the last key that Keys has yielded.
 func (p *Page) Last() api.Position { return p.last }
 
 // Continue returns the token of the next page, or "" on the last page. The next page may be empty.

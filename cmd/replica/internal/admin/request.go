@@ -28,7 +28,7 @@ const dryRunName = "dryRun"
 
 var dryRunParameter = Parameter{Name: dryRunName, Doc: "`All` makes it a dry run"}
 
-// parameters returns all parameters of an endpoint.
+// parameters returns an endpoint's declared query parameters, plus dryRun if the endpoint changes state.
 func (e Endpoint) parameters() Parameters {
 	if e.Handler.mutates {
 		return append(slices.Clip(e.Parameters), dryRunParameter)
@@ -38,7 +38,7 @@ func (e Endpoint) parameters() Parameters {
 
 // checkParameters rejects a query that does not match the endpoint's parameters. It skips probes, metrics, profiles and
 // the console's files, because they are read-only and have third-party clients.
-func (c *call) checkParameters() error {
+func (c *endpointCall) checkParameters() error {
 	if !strings.HasPrefix(c.endpoint.Path(), "/v1/") && !c.endpoint.Handler.mutates {
 		return nil
 	}
@@ -80,17 +80,17 @@ func (p Parameter) check(values []string) error {
 	case value == "" && p.Required:
 		return errors.New("it is required")
 	case value == "":
-	case p.Type == Integer && fails(strconv.ParseUint(value, 10, 63)):
+	case p.Type == Integer && parseFails(strconv.ParseUint(value, 10, 63)):
 		return fmt.Errorf("%.80q: want a number from 0", value)
-	case p.Type == Boolean && fails(strconv.ParseBool(value)):
+	case p.Type == Boolean && parseFails(strconv.ParseBool(value)):
 		return fmt.Errorf("%.80q: want true or false", value)
-	case p.Type == Time && fails(time.Parse(time.RFC3339, value)):
+	case p.Type == Time && parseFails(time.Parse(time.RFC3339, value)):
 		return fmt.Errorf("%.80q: want a time such as 2026-12-24T18:00:00Z", value)
 	}
 	return nil
 }
 
-func fails[T any](_ T, err error) bool { return err != nil }
+func parseFails[T any](_ T, err error) bool { return err != nil }
 
 // bodyFields holds the fields of a JSON request body, keyed by lower-case name.
 type bodyFields map[string]jsontext.Value
@@ -101,20 +101,20 @@ func (f bodyFields) has(name string) bool {
 	return value != "" && value != "null" && value != `""`
 }
 
-type fieldsKey struct{}
+type bodyFieldsContextKey struct{}
 
 // BodyHasField reports whether the request body of a Mutation sets a field. It distinguishes a zero value from a
 // missing field.
 func BodyHasField(ctx context.Context, field string) bool {
-	given, _ := ctx.Value(fieldsKey{}).(bodyFields)
+	given, _ := ctx.Value(bodyFieldsContextKey{}).(bodyFields)
 	return given.has(field)
 }
 
-var strictJSON = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true),
+var strictJSONOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true),
 	jsontext.AllowDuplicateNames(false))
 
-// decode decodes the JSON request body into a struct, and calls the struct's Validate method if it has one.
-func (c *call) decode(into any) error {
+// decodeBody decodes the JSON request body into a struct, and calls the struct's Validate method if it has one.
+func (c *endpointCall) decodeBody(into any) error {
 	if err := c.readFields(); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (c *call) decode(into any) error {
 	}
 	text, err := json.Marshal(c.fields)
 	if err == nil {
-		err = jsonv2.Unmarshal(text, into, strictJSON)
+		err = jsonv2.Unmarshal(text, into, strictJSONOptions)
 	}
 	if q, ok := into.(interface{ Validate() error }); ok && err == nil {
 		err = q.Validate()
@@ -134,16 +134,17 @@ func (c *call) decode(into any) error {
 	return nil
 }
 
-// readFields reads the request body into c.fields. It requires the JSON content type, which a web page cannot send to
-// another site without a CORS preflight. This server allows no preflights.
-func (c *call) readFields() error {
-	if kind, _, err := mime.ParseMediaType(c.req.Header.Get("Content-Type")); err != nil || kind != jsonType {
-		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonType)
+// readFields reads the request body into c.fields. It requires the JSON content type, to prevent cross-site request
+// forgery: a web page can send that type to another site only after a CORS preflight, and this server allows no
+// preflights.
+func (c *endpointCall) readFields() error {
+	if kind, _, err := mime.ParseMediaType(c.req.Header.Get("Content-Type")); err != nil || kind != jsonMediaType {
+		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonMediaType)
 	}
 	var written bodyFields
 	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBody, 1<<20)))
 	if err == nil {
-		err = jsonv2.Unmarshal(text, &written, strictJSON)
+		err = jsonv2.Unmarshal(text, &written, strictJSONOptions)
 	}
 	if err == nil && written == nil {
 		err = errors.New("want an object")
@@ -163,7 +164,7 @@ func (c *call) readFields() error {
 
 // checkFields rejects unknown fields and missing required fields. For a mutating endpoint, it also moves the field
 // dryRun from the body to c.dryRun, unless the body's type declares that field itself.
-func (c *call) checkFields(body reflect.Type) error {
+func (c *endpointCall) checkFields(body reflect.Type) error {
 	var names []string
 	for _, f := range jsonFields(body) {
 		names = append(names, f.name)

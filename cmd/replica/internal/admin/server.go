@@ -18,20 +18,20 @@ type Server struct {
 	// StartupError returns the error that prevents the replica from opening its state, if any. The field may be nil.
 	StartupError func() error
 
-	authorizer Authorizer
-	log        *slog.Logger
-	protected  http.Handler
-	routes     atomic.Pointer[http.ServeMux] // nil until Open
+	authorizer         Authorizer
+	log                *slog.Logger
+	authorizingHandler http.Handler
+	routes             atomic.Pointer[http.ServeMux] // nil until Open
 }
 
-// NewServer returns a Server that has no endpoints yet. In a cluster every pod can reach the port, so the Authorizer
-// must allow each request. If users is nil, the port must listen on loopback, and only requests from web pages are
-// rejected.
-func NewServer(users Authorizer, log *slog.Logger) *Server {
-	s := &Server{authorizer: users, log: log}
-	s.protected = loopback.RejectWebPages(http.HandlerFunc(s.route))
-	if users != nil {
-		s.protected = requireToken(http.HandlerFunc(s.route), users)
+// NewServer returns a Server that has no endpoints yet. In a cluster every pod can reach the admin port, so the Server
+// serves only the requests that authorizer allows. If authorizer is nil, the caller must listen on loopback, because
+// the Server then rejects only requests from web pages.
+func NewServer(authorizer Authorizer, log *slog.Logger) *Server {
+	s := &Server{authorizer: authorizer, log: log}
+	s.authorizingHandler = loopback.RejectWebPages(http.HandlerFunc(s.dispatch))
+	if authorizer != nil {
+		s.authorizingHandler = requireToken(http.HandlerFunc(s.dispatch), authorizer)
 	}
 	return s
 }
@@ -43,10 +43,10 @@ func (s *Server) Open(table []Endpoint, journal *Journal) {
 		turn := make(chan struct{}, 1)
 		handler := func(dryRun bool) http.HandlerFunc {
 			return func(w http.ResponseWriter, req *http.Request) {
-				c := &call{w: w, req: req, endpoint: &e, semaphore: turn, authorizer: s.authorizer, journal: journal,
+				c := &endpointCall{w: w, req: req, endpoint: &e, semaphore: turn, authorizer: s.authorizer, journal: journal,
 					log: s.log, dryRun: dryRun}
 				if err := c.serve(); err != nil {
-					http.Error(w, err.Error(), statusOf(err))
+					http.Error(w, err.Error(), httpStatusOf(err))
 				}
 			}
 		}
@@ -60,22 +60,22 @@ func (s *Server) Open(table []Endpoint, journal *Journal) {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	// These headers stop other sites from loading a response as a script or an image, in browsers that do not send
-	// Sec-Fetch-Site.
+	// These headers stop other sites from loading a response as a script or an image. They are needed for browsers that
+	// do not send Sec-Fetch-Site, whose cross-site requests cannot be recognized.
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 	if !acceptsJSON(req.Header) {
-		s.protected.ServeHTTP(w, req)
+		s.authorizingHandler.ServeHTTP(w, req)
 		return
 	}
 	converted := &jsonErrorWriter{ResponseWriter: w}
-	s.protected.ServeHTTP(converted, req)
-	converted.finish()
+	s.authorizingHandler.ServeHTTP(converted, req)
+	converted.flushError()
 }
 
-// route dispatches a request to its endpoint. It answers /livez even before Open, because a restart by the kubelet
-// would only delay startup further.
-func (s *Server) route(w http.ResponseWriter, req *http.Request) {
+// dispatch dispatches a request to its endpoint. It answers /livez even before Open. Otherwise the kubelet would
+// restart a replica that is still loading, which would only delay its startup.
+func (s *Server) dispatch(w http.ResponseWriter, req *http.Request) {
 	switch routes := s.routes.Load(); {
 	case routes != nil:
 		routes.ServeHTTP(w, req)
@@ -98,8 +98,8 @@ func (s *Server) unavailableReason() string {
 // ServeLiveness answers a liveness probe.
 func ServeLiveness(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") }
 
-// call holds the state of one request to an endpoint.
-type call struct {
+// endpointCall holds the state of one request to an endpoint.
+type endpointCall struct {
 	w          http.ResponseWriter
 	req        *http.Request
 	endpoint   *Endpoint
@@ -111,15 +111,15 @@ type call struct {
 	dryRun     bool
 }
 
-func (c *call) serve() error {
+func (c *endpointCall) serve() error {
 	if err := c.checkParameters(); err != nil {
 		return err
 	}
 	return contain.Call(c.log, "answering "+c.endpoint.Route, func() error { return c.endpoint.Handler.serve(c) })
 }
 
-// serialize calls f. If the endpoint is Serial, it first waits until no other request to the endpoint is running.
-func (c *call) serialize(f func(context.Context) error) error {
+// runSeriallyIfNeeded calls f. If the endpoint is Serial, it first waits until no other request to the endpoint is running.
+func (c *endpointCall) runSeriallyIfNeeded(f func(context.Context) error) error {
 	ctx := c.req.Context()
 	if c.endpoint.Serial {
 		select {
@@ -132,17 +132,17 @@ func (c *call) serialize(f func(context.Context) error) error {
 	return f(ctx)
 }
 
-// respondWith calls f and sends its result. It releases a Serial endpoint before sending, so that a slow client does
-// not delay other clients.
-func respondWith[A any](c *call, f func(context.Context) (A, error)) error {
+// respondWith calls f and sends its result. For a Serial endpoint, it lets the next request start before it sends the
+// result, so that a slow client does not delay other clients.
+func respondWith[A any](c *endpointCall, f func(context.Context) (A, error)) error {
 	var answer A
-	if err := c.serialize(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
+	if err := c.runSeriallyIfNeeded(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
 		return err
 	}
 	return c.respond(answer)
 }
 
-func (c *call) respond(answer any) error {
+func (c *endpointCall) respond(answer any) error {
 	if _, none := answer.(None); none {
 		c.w.WriteHeader(http.StatusNoContent)
 		return nil
@@ -155,6 +155,6 @@ func (c *call) respond(answer any) error {
 }
 
 func writeJSON(w http.ResponseWriter, body []byte) {
-	w.Header().Set("Content-Type", jsonType)
+	w.Header().Set("Content-Type", jsonMediaType)
 	_, _ = w.Write(body)
 }

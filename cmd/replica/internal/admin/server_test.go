@@ -27,7 +27,7 @@ func serverOf(users Authorizer, table ...Endpoint) *Server {
 func ask(ctx context.Context, h http.Handler, route, body string, header ...string) *httptest.ResponseRecorder {
 	method, path, _ := strings.Cut(route, " ")
 	req := httptest.NewRequestWithContext(ctx, method, "http://localhost"+path, strings.NewReader(body))
-	req.Header.Set("Content-Type", jsonType)
+	req.Header.Set("Content-Type", jsonMediaType)
 	for i := 0; i < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])
 	}
@@ -78,7 +78,7 @@ func TestErrorsAreJSONOnlyForClientsThatAsk(t *testing.T) {
 			if inJSON {
 				ok = json.Unmarshal(w.Body.Bytes(), &got) == nil && got == c.want
 			}
-			if !ok || w.Code != c.want.Code || inJSON != (w.Header().Get("Content-Type") == jsonType) {
+			if !ok || w.Code != c.want.Code || inJSON != (w.Header().Get("Content-Type") == jsonMediaType) {
 				t.Errorf("%s with Accept %q: %d %v %s, want %+v", c.route, accept, w.Code, w.Header(), w.Body, c.want)
 			}
 		}

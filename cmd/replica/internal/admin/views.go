@@ -18,9 +18,11 @@ import (
 
 // Views serves the api.View, the status of all objects and replicas, on the admin port and to other replicas.
 type Views struct {
-	// Compose returns this replica's own view and its revision. The view is nil if the revision equals known.
+	// Compose returns this replica's own view and the view's revision. known is the revision that the client already
+	// has. If that is still current, the returned view is nil.
 	Compose func(q api.Query, known string) (view *api.View, revision string)
-	// Changes returns two channels. One of them is closed when the view may have changed.
+	// Changes returns two channels, of which at least one is closed when the view may have changed: served for changes
+	// of the served configuration, and news for changes of statuses.
 	Changes func() (served, news <-chan struct{})
 	// GroupIfFollower returns the group if another replica is its leader, and nil otherwise.
 	GroupIfFollower func() Group
@@ -33,13 +35,13 @@ const ViewCall = "view"
 const (
 	// PartTimeout limits how long the leader waits for another replica's part of a view.
 	PartTimeout = 3 * time.Second
-	// leaderTimeout leaves the leader time to respond after PartTimeout has expired. It is less than the five seconds
-	// that clients wait.
-	leaderTimeout = PartTimeout + time.Second
+	// leaderViewTimeout limits how long a follower waits for the leader's view. It exceeds PartTimeout, so that the
+	// leader can still respond after giving up on a replica. It is less than the five seconds that clients wait.
+	leaderViewTimeout = PartTimeout + time.Second
 )
 
 // viewRequest is a follower's request for the leader's view. The answer consists of the view's revision, a newline, and
-// the view, which is omitted if the client already has this revision.
+// the view. The view is omitted if its revision equals Known.
 type viewRequest struct {
 	Query api.Query `json:"query"`
 	Known string    `json:"known"`
@@ -57,8 +59,8 @@ func (r Views) Answer(ctx context.Context, _ string, body []byte) ([]byte, error
 	return append([]byte(revision+"\n"), answer...), err
 }
 
-// encodeView returns a view as JSON. It returns nil if the client already has this revision, and no newer one appears
-// within request.Wait.
+// encodeView returns this replica's view as JSON, and its revision. The body is nil if the revision equals
+// request.Known, and no newer revision appears within request.Wait.
 func (r Views) encodeView(ctx context.Context, request viewRequest) (body []byte, revision string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, request.Wait)
 	defer cancel()
@@ -90,7 +92,7 @@ func (r Views) Handler() Handler { return Handler{response: jsonContent[api.View
 //
 // A client that sends the ETag of its last view gets status 304 unless there is a newer view (RFC 9110, 13.1.2). The
 // client can ask to wait for a newer view (RFC 7240, 4.3).
-func (r Views) serve(c *call) error {
+func (r Views) serve(c *endpointCall) error {
 	q, err := api.ParseQuery(c.req.URL.RawQuery)
 	if err != nil {
 		return Errorf(http.StatusBadRequest, "%w", err)
@@ -133,8 +135,8 @@ func (r Views) Read(ctx context.Context, q api.Query) (v api.View, err error) {
 	return *own, nil
 }
 
-// fallbackView adds a notice and the local proxies to the view of a follower that could not reach the leader. Only the
-// leader has the reports of all proxies and all replicas.
+// fallbackView adds a notice and this replica's own proxies to the view of a follower that could not reach the leader.
+// Such a view is incomplete, because only the leader has the reports of all proxies and all replicas.
 func fallbackView(v api.View, why error, own []xds.Report) api.View {
 	v.Proxies = own
 	v.Notice = fmt.Sprintf("the leader did not answer, so only the proxies of this replica are listed, and other "+
@@ -155,7 +157,7 @@ func preferredWait(h http.Header) time.Duration {
 
 // fetchLeaderView requests the view from the leader. Its results have the same meaning as encodeView's.
 func fetchLeaderView(ctx context.Context, g Group, v viewRequest) (body []byte, revision string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, v.Wait+leaderTimeout)
+	ctx, cancel := context.WithTimeout(ctx, v.Wait+leaderViewTimeout)
 	defer cancel()
 	request, err := json.Marshal(v)
 	if err != nil {
@@ -176,5 +178,5 @@ func fetchLeaderView(ctx context.Context, g Group, v viewRequest) (body []byte, 
 }
 
 // conditionWithoutSeverity matches a JSON condition that has no severity, as sent by leaders of v0.4.0 and earlier.
-// Searching for it avoids decoding the views of newer leaders.
+// Only a view that matches has to be decoded to add the severities.
 var conditionWithoutSeverity = regexp.MustCompile(`"observedGeneration":\d+}`)

@@ -16,7 +16,7 @@ import (
 // different releases call each other, so the name must never change, and the types may only gain optional fields.
 type Call[Q, A any] string
 
-// Empty is a request or response without a body. Any body that is received in its place is ignored.
+// Empty is a request or response without a body. If the other replica sends a body anyway, the body is ignored.
 type Empty struct{}
 
 // Mux is the part of a *group.Group that receives calls.
@@ -36,7 +36,7 @@ func (c Call[Q, A]) Handle(m Mux, f func(context.Context, Q) (A, error)) {
 	m.Handle(string(c), c.Handler(f))
 }
 
-// HandleAction is like Handle, for a function that changes nothing if group.IsDryRun is true.
+// HandleAction is like Handle, but the call also accepts dry runs. f must change nothing if group.IsDryRun is true.
 func (c Call[Q, A]) HandleAction(m Mux, f func(context.Context, Q) (A, error)) {
 	m.HandleAction(string(c), c.Handler(f))
 }
@@ -84,8 +84,8 @@ func encode(v any) ([]byte, error) {
 	return json.Marshal(v)
 }
 
-// decode decodes a JSON body. If T is a pointer, an empty body decodes to nil, so that a later release can replace
-// Empty with a pointer type.
+// decode decodes a JSON body. If T is a pointer, an empty body decodes to nil. A later release can therefore change a
+// call's type from Empty to a pointer, and still accept the empty bodies of older replicas.
 func decode[T any](body []byte) (v T, err error) {
 	_, empty := any(v).(Empty)
 	if !empty && (len(body) > 0 || reflect.TypeFor[T]().Kind() != reflect.Pointer) {

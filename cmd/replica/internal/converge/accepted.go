@@ -12,8 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Accepted returns the value of store.Command.Accepted for a command that the leader is about to append. It does not
-// block.
+// Accepted returns the value of store.Command.Accepted for a command that the leader is about to append: for each
+// record in the command, the log index up to which proxies have accepted that record, or 0 if that is unknown. It does
+// not block.
 func (p *Progress) Accepted(c store.Command) []uint64 {
 	var keys []store.Key
 	switch {
@@ -37,21 +38,21 @@ func (p *Progress) Accepted(c store.Command) []uint64 {
 	return out
 }
 
-// acceptedIndex returns the index up to which all fleets that run a record have accepted it. It ignores fleets without
-// proxies, and returns 0 if no fleet has proxies.
+// acceptedIndex returns the log index up to which every fleet that runs a record has accepted the record. It ignores
+// fleets without proxies, and returns 0 if no fleet has proxies.
 //
-// known caches the results of fleets that reject nothing, which are the same for all records.
-func (p *Progress) acceptedIndex(k store.Key, known map[string]acceptance) uint64 {
+// If a fleet rejects nothing, its result is the same for all records, and is stored in cache.
+func (p *Progress) acceptedIndex(k store.Key, cache map[string]acceptance) uint64 {
 	lowest := uint64(math.MaxUint64)
 	for _, fleet := range p.fleetsOf(k) {
-		a, ok := known[fleet]
+		a, ok := cache[fleet]
 		if !ok {
 			a = p.Acks.fleetAcceptance(fleet, k)
 			if !a.rejectsRecord {
 				a.index = p.Pipeline.EffectiveIndex(fleet, a.index)
 			}
 			if !a.rejectsAny {
-				known[fleet] = a
+				cache[fleet] = a
 			}
 		}
 		if a.hasProxies {
@@ -64,8 +65,9 @@ func (p *Progress) acceptedIndex(k store.Key, known map[string]acceptance) uint6
 	return lowest
 }
 
-// fleetsOf returns the fleets that may run the stored content of a Gateway, ListenerSet or route. It reads the store,
-// because the assembled state is locked during each step of the pipeline.
+// fleetsOf returns the fleets that may run the stored content of a Gateway, ListenerSet or route. It reads the store
+// rather than the assembled state, because it must not block, and the pipeline locks the assembled state while it
+// applies changes.
 func (p *Progress) fleetsOf(k store.Key) (fleets []string) {
 	if k.Kind == record.KindGateway {
 		return []string{record.FleetName(k.Cluster, k.Namespace, k.Name)}
@@ -102,10 +104,10 @@ func (a *Acks) fleetsIn(cluster string) []string {
 		func(fleet string) bool { return !strings.HasPrefix(fleet, record.Join(cluster, "")) })
 }
 
-// acceptance summarizes how far the connected proxies of a fleet have accepted a record.
+// acceptance summarizes up to which log index the connected proxies of a fleet have accepted a record.
 type acceptance struct {
-	// index is the highest index at which at least half of the proxies have accepted the record. One stuck proxy
-	// therefore does not hold it back.
+	// index is the highest log index up to which at least half of the proxies have accepted the record. Using the
+	// median keeps one stuck proxy from holding the index back.
 	index         uint64
 	hasProxies    bool // The fleet has connected proxies.
 	rejectsAny    bool // At least one proxy rejects a resource.
@@ -120,11 +122,12 @@ func (a *Acks) fleetAcceptance(fleet string, k store.Key) (out acceptance) {
 			continue
 		}
 		index, rejected := r.Acked, r.Rejected
-		if len(rejected) == 0 && r.Acked <= r.taintedIndex { // The proxy has ACKed nothing since its last rejection.
+		if len(rejected) == 0 && r.Acked <= r.ackedWhileRejecting { // The proxy has ACKed nothing since its last rejection.
 			rejected = r.lastRejections
 		}
-		if blamesRecord(rejected, k) { // The proxy's later ACKs skip the resource that it rejects.
-			index, out.rejectsRecord = r.cleanIndex, true
+		// Use the index from before the rejection: later ACKs do not cover the rejected resource.
+		if blamesRecord(rejected, k) {
+			index, out.rejectsRecord = r.ackedWithoutRejection, true
 		}
 		indexes, out.rejectsAny = append(indexes, index), out.rejectsAny || len(rejected) > 0
 	}

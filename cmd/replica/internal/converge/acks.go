@@ -26,15 +26,16 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// goneAfter is how long a proxy must be disconnected to be considered gone. A proxy that is gone no longer counts,
-// unless its fleet lists it.
-const goneAfter = time.Minute
+// proxyGoneAfter is how long a proxy must be disconnected to be considered gone. Statuses no longer wait for a proxy
+// that is gone, unless it is still listed in store.Fleet.Proxies.
+const proxyGoneAfter = time.Minute
 
 // ReportsCall is the name of the call between replicas that carries a reportBatch.
 const ReportsCall = "reports"
 
-// reportBatch carries proxy reports from a replica to the leader. A replica sends a full report once per term, and then
-// only changes. If a full report needs several batches, only the last batch has Full set.
+// reportBatch carries proxy reports from a replica to the leader. Once per Raft term, a replica sends a full report,
+// which covers all its proxies. After that it sends only the reports that have changed. If a full report needs several
+// batches, only the last batch has Full set.
 type reportBatch struct {
 	Session string       `json:"session"`
 	Term    uint64       `json:"term"`
@@ -43,8 +44,8 @@ type reportBatch struct {
 	Reports []xds.Report `json:"reports"`
 }
 
-// maxBatchBytes is the approximate size limit of the reports in one call. Replicas reject calls above 16 MiB, and a
-// rejected batch would be resent forever.
+// maxBatchBytes is the approximate size limit of the reports in one call. It is well below the 16 MiB above which
+// replicas reject a call, because a rejected batch would be resent forever.
 const maxBatchBytes = 4 << 20
 
 // split divides a batch that is too large for one call.
@@ -66,17 +67,20 @@ func (b reportBatch) split() []reportBatch {
 // Hooks notify the status writer of changes to proxies. They are called without a lock, and must not block.
 type Hooks struct {
 	Changed func() // Changed is called when the state of any proxy may have changed.
-	// Reported is called when proxies of a fleet have reported. rejections is true if their rejections have changed.
+	// Reported is called when proxies of a fleet have reported. Its second argument is true if the set of resources
+	// that they reject has changed.
 	Reported func(fleet string, rejections bool)
-	// RecheckAll is called when all statuses must be recomputed, because the proxies that were expected to reconnect
-	// after a start have not done so.
+	// RecheckAll is called when all statuses must be recomputed. This happens once the wait for proxies to reconnect
+	// after a start has ended, if any status was computed during that wait.
 	RecheckAll func()
-	Received   func()           // Received is called after a batch was recorded.
-	Crashed    func(xds.Report) // Crashed is called when a proxy reports crashes, even known ones. It may be nil.
+	Received   func() // Received is called after a batch was recorded.
+	// Crashed is called for every report that lists crashes, even if they were reported before. It may be nil.
+	Crashed func(xds.Report)
 }
 
-// Acks holds the latest state of each proxy. The leader has all proxies, and a writer has the proxies of its clusters.
-// On every replica, Acks also holds the reports of that replica's own xDS streams.
+// Acks holds the latest known state of each proxy, such as the index that it has ACKed. On the leader it covers all
+// proxies. On a replica that writes the statuses of some member clusters, it covers the proxies of those clusters. On
+// every replica, it also buffers the reports of that replica's own xDS streams for the leader.
 type Acks struct {
 	log       *slog.Logger
 	now       func() time.Time
@@ -87,62 +91,71 @@ type Acks struct {
 	lastRefresh     time.Time                         // when refresh last ran
 	proxies         map[string]map[string]proxyReport // fleet -> proxy -> newest report
 	rejectingFleets map[string]bool                   // fleets with proxies that reject something
-	slowest         map[string]slowestProxy           // by fleet; a cache for minAcked
-	term            uint64                            // the term in which this replica leads
-	// newestReportTerm is the newest term in which a replica has sent reports to this replica as the leader.
+	slowestByFleet  map[string]slowestProxy           // by fleet; a cache for minAcked
+	leaderTerm      uint64                            // the term in which this replica leads
+	// newestReportTerm is the highest Raft term of any batch received. Replicas send batches only to the leader, so
+	// this replica was the leader in that term.
 	newestReportTerm uint64
 	mirror           mirror
 	subscriptions    map[string]*Subscription // by cluster
-	// started is when this process started. Until goneAfter has passed since then, unknown proxies may still reconnect.
-	started         time.Time
-	returnedEarly   bool              // whether converged has returned a result with Early set
-	fullReportTerms map[string]uint64 // for each session, the newest term in which it has sent a full report
-	// partialReports holds, for each session, the proxies in the batches of its unfinished full report.
-	partialReports  map[string]map[string]bool
-	own             ownReports
-	wake            chan struct{} // signalled when own has reports to send
-	rejectionSignal chan struct{} // signalled when a proxy reports a rejection
+	// startedAt is when this process started. Until proxyGoneAfter has passed since then, unknown proxies may still reconnect.
+	startedAt time.Time
+	// whether converged has set Convergence.Early, because proxies might still reconnect
+	answeredBeforeReconnects bool
+	fullReportTerms          map[string]uint64 // for each session, the newest term in which it has sent a full report
+	// partialReports holds, for each replica session that is sending a full report in several batches, the proxies in
+	// the batches received so far.
+	partialReports     map[string]map[string]bool
+	localReports       ownReports
+	localReportsSignal chan struct{} // signalled when this replica's own streams have reports to send
+	rejectionSignal    chan struct{} // signalled when a proxy reports a rejection
 }
 
 // slowestProxy identifies the proxy of a fleet that has ACKed the lowest index.
 type slowestProxy struct {
 	proxy       string
 	acked       uint64
-	listedCount int // how many proxies the fleet lists
+	listedCount int // length of store.Fleet.Proxies when this value was computed
 }
 
-// proxyReport is the known state of one proxy. Statuses, DNS, drains and rollouts all evaluate it with the methods
-// connected and isGone.
+// proxyReport is the known state of one proxy. Statuses, DNS, drains and rollouts all use its methods connected and
+// isGone, so that they agree on which proxies are present.
 type proxyReport struct {
 	xds.Report
-	session     string
-	sessionDown bool      // The replica's session is not live, so it cannot report the end of the stream.
+	session string
+	// The session of the proxy's replica is not live, so nobody would report that the stream has ended.
+	sessionDown bool
 	lastSeen    time.Time // when the proxy was last reported, or was last connected to a live replica
-	// otherStreams holds the last reports of the proxy's other streams, by session. A stream that broke silently is
-	// still reported as connected after the proxy has moved to another replica.
-	otherStreams   map[string]xds.Report
-	cleanIndex     uint64          // the highest index that the proxy ACKed while it rejected nothing
-	taintedIndex   uint64          // the highest index that the proxy ACKed while it rejected a resource
-	lastRejections []xds.Rejection // the proxy's most recent rejections
+	// otherStreams holds the last reports of the proxy's streams to other replicas, by replica session. A proxy can
+	// seem to have several streams, because a replica still reports a silently broken stream as connected after the
+	// proxy has moved to another replica.
+	otherStreams          map[string]xds.Report
+	ackedWithoutRejection uint64          // the highest index that the proxy ACKed while it rejected nothing
+	ackedWhileRejecting   uint64          // the highest index that the proxy ACKed while it rejected a resource
+	lastRejections        []xds.Rejection // the proxy's most recent rejections
 }
 
 // connected reports whether a proxy has a stream to a live replica.
 func (p proxyReport) connected() bool { return p.Connected && !p.sessionDown }
 
-// isGone reports whether a proxy has not been seen for goneAfter.
-func (p proxyReport) isGone(now time.Time) bool { return now.Sub(p.lastSeen) >= goneAfter }
+// isGone reports whether a proxy has not been seen for proxyGoneAfter.
+func (p proxyReport) isGone(now time.Time) bool { return now.Sub(p.lastSeen) >= proxyGoneAfter }
 
 // withReport returns p updated with a report from a session. A report about an ended stream does not replace a live
 // stream to another replica.
 func (p proxyReport) withReport(r xds.Report, session string, now time.Time) proxyReport {
 	delete(p.otherStreams, session)
 	if len(r.Rejected) > 0 {
-		p.taintedIndex, p.lastRejections = max(p.taintedIndex, r.Acked), r.Rejected
-	} else if r.Connected && r.Acked > p.taintedIndex { // A rejection also ends when its resource is removed.
-		p.cleanIndex = max(p.cleanIndex, r.Acked)
+		p.ackedWhileRejecting, p.lastRejections = max(p.ackedWhileRejecting, r.Acked), r.Rejected
+	} else if r.Connected && r.Acked > p.ackedWhileRejecting {
+		// Require a new ACK: a rejection also disappears when the rejected resource is removed, which does not show
+		// that the proxy accepted anything.
+		p.ackedWithoutRejection = max(p.ackedWithoutRejection, r.Acked)
 	}
 	if r.Crashes.Valid() && (p.Crashes == nil || p.Crashes.Total <= r.Crashes.Total) {
-		p.Crashes = r.Crashes // An ended stream may have newer crashes than a stream that still seems live.
+		// Keep the higher total even if this report is discarded below: an ended stream may know newer crashes than a
+		// stream that only seems live.
+		p.Crashes = r.Crashes
 	} else if !r.Crashes.Valid() {
 		r.Crashes = nil
 	}
@@ -177,8 +190,9 @@ func (p proxyReport) withoutStream() proxyReport {
 	return p
 }
 
-// preferLive returns p with the report of a live session, if there is one.
-func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
+// preferLiveSession switches to the report of another of the proxy's streams if that stream's replica session is live
+// and the current stream's is not. Otherwise it returns p unchanged.
+func (p proxyReport) preferLiveSession(live func(session string) bool) proxyReport {
 	if !p.Connected || live(p.session) {
 		return p
 	}
@@ -195,22 +209,22 @@ func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
 
 // NewAcks returns an Acks without reports. All hooks except Crashed must be set.
 func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
-	return &Acks{log: log, now: time.Now, hooks: hooks, started: time.Now(),
+	return &Acks{log: log, now: time.Now, hooks: hooks, startedAt: time.Now(),
 		proxies: map[string]map[string]proxyReport{}, rejectingFleets: map[string]bool{},
-		slowest: map[string]slowestProxy{}, fullReportTerms: map[string]uint64{},
+		slowestByFleet: map[string]slowestProxy{}, fullReportTerms: map[string]uint64{},
 		partialReports: map[string]map[string]bool{}, subscriptions: map[string]*Subscription{},
-		wake: make(chan struct{}, 1), rejectionSignal: make(chan struct{}, 1)}
+		localReportsSignal: make(chan struct{}, 1), rejectionSignal: make(chan struct{}, 1)}
 }
 
 // Local records a report from one of this replica's own xDS streams. It does not block.
-func (a *Acks) Local(r xds.Report) { a.own.put(r, a.wake) }
+func (a *Acks) Local(r xds.Report) { a.localReports.put(r, a.localReportsSignal) }
 
-// TakeOwn returns the reports of this replica's own streams. Unless all is set, it returns only the reports that have
-// changed since the last call. An edge replica uses it instead of Send.
-func (a *Acks) TakeOwn(all bool) []xds.Report { return a.own.take(all) }
+// TakeOwn returns the reports of this replica's own xDS streams: all of them if the argument is true, and otherwise
+// those that have changed since the last call. An edge replica calls TakeOwn instead of Send.
+func (a *Acks) TakeOwn(all bool) []xds.Report { return a.localReports.take(all) }
 
 // OwnChanged returns a channel that is signalled when TakeOwn has changed reports to return.
-func (a *Acks) OwnChanged() <-chan struct{} { return a.wake }
+func (a *Acks) OwnChanged() <-chan struct{} { return a.localReportsSignal }
 
 // Send passes the reports of this replica's session to the leader of its group, until ctx is done.
 func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
@@ -224,11 +238,12 @@ func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
 		func(ctx context.Context, b []byte) error { _, err := g.CallLeader(ctx, ReportsCall, b); return err })
 }
 
-// send passes this replica's reports to the leader until ctx is done. It sends a full report in each term, because a
-// leader that restarts may be re-elected before any follower notices that it was down.
+// send passes this replica's reports to the leader until ctx is done. It sends a full report in each Raft term, even to
+// the same leader: a leader that has restarted and lost its reports may be re-elected before any follower notices that
+// it was down.
 //
-// The channel that leader returns is closed when leadership moves to another replica, but not when the same leader
-// begins a new term. Therefore send also checks the term every second.
+// The function leader returns a channel that is closed when another replica becomes the leader, but not when the same
+// leader begins a new term. Therefore send also checks the term every second.
 func (a *Acks) send(ctx context.Context, session string,
 	leader func() (id string, term uint64, changed <-chan struct{}),
 	call func(ctx context.Context, body []byte) error) {
@@ -250,7 +265,7 @@ func (a *Acks) send(ctx context.Context, session string,
 		select {
 		case <-ctx.Done():
 			return
-		case <-a.wake:
+		case <-a.localReportsSignal:
 		case <-changed:
 		case <-loop.After(pause):
 		}
@@ -278,7 +293,7 @@ func sendBatch(ctx context.Context, b reportBatch, call func(ctx context.Context
 }
 
 func (a *Acks) takeBatch(session string, full bool) reportBatch {
-	return reportBatch{Session: session, Full: full, Reports: a.own.take(full)}
+	return reportBatch{Session: session, Full: full, Reports: a.localReports.take(full)}
 }
 
 // HandleReports handles ReportsCall.
@@ -308,7 +323,7 @@ func (a *Acks) receive(b reportBatch) {
 	}
 	if b.Full {
 		a.fullReportTerms[b.Session] = max(a.fullReportTerms[b.Session], b.Term)
-		a.dropUnreported(b.Session, a.partialReports[b.Session])
+		a.disconnectUnreported(b.Session, a.partialReports[b.Session])
 		delete(a.partialReports, b.Session)
 	}
 	a.mu.Unlock()
@@ -326,14 +341,14 @@ func (a *Acks) receive(b reportBatch) {
 }
 
 // setReport stores the state of a proxy, and reports whether its rejections have changed. The caller holds mu.
-func (a *Acks) setReport(r proxyReport) (rejections bool) {
+func (a *Acks) setReport(r proxyReport) (rejectionsChanged bool) {
 	if a.proxies[r.Fleet] == nil {
 		a.proxies[r.Fleet] = map[string]proxyReport{}
 	}
 	before := a.proxies[r.Fleet][r.Proxy]
 	a.proxies[r.Fleet][r.Proxy] = r
-	if r.Acked < a.slowest[r.Fleet].acked { // A new proxy or a new stream may be slower than the cached one.
-		delete(a.slowest, r.Fleet)
+	if r.Acked < a.slowestByFleet[r.Fleet].acked { // A new proxy or a new stream may be slower than the cached one.
+		delete(a.slowestByFleet, r.Fleet)
 	}
 	if len(r.Rejected) > 0 {
 		a.rejectingFleets[r.Fleet] = true
@@ -354,10 +369,10 @@ func (a *Acks) addToPartialReport(b reportBatch) {
 	}
 }
 
-// dropUnreported marks a replica's proxies as disconnected if its full report does not include them. The end of their
-// streams was either reported to another leader, or never reported because the replica restarted or its call was lost.
-// The caller holds mu.
-func (a *Acks) dropUnreported(sender string, named map[string]bool) {
+// disconnectUnreported marks as disconnected the proxies that seem connected to the sender's replica, but are missing
+// from its full report. Their streams have ended without this leader being told: the replica told another leader, or
+// restarted, or its call was lost. The caller holds mu.
+func (a *Acks) disconnectUnreported(sender string, named map[string]bool) {
 	for name, fleet := range a.proxies {
 		for proxy, r := range fleet {
 			over := func(session string) bool {
@@ -372,13 +387,16 @@ func (a *Acks) dropUnreported(sender string, named map[string]bool) {
 	}
 }
 
-// refresh updates the last-seen time of the proxies that are connected to live sessions. A replica that dies cannot
-// report the end of its streams. Its proxies are therefore gone after goneAfter, and refresh then wakes the status
-// writer.
+// refreshLiveness updates the last-seen time of the proxies that are connected to a replica whose session is live. A
+// replica that dies cannot report the end of its streams, but its proxies are no longer refreshed. They count as gone
+// after proxyGoneAfter, and refresh then wakes the status writer.
 //
-// refresh also deletes gone proxies that no fleet lists, because a new pod always has a new name. If live is nil, it
-// refreshes only the mirrored clusters.
-func (a *Acks) refresh(live func(session string) bool, listed func(fleet string) []string) {
+// refresh also deletes the gone proxies that their fleet does not list. They will not return, because a replacement pod
+// always has a new name.
+//
+// If the function live is nil, refresh handles only the proxies that are mirrored from the leader, and trusts the
+// leader's view of their sessions.
+func (a *Acks) refreshLiveness(live func(session string) bool, listed func(fleet string) []string) {
 	a.mu.Lock()
 	if live == nil && len(a.mirror.clusters) == 0 {
 		a.mu.Unlock()
@@ -406,10 +424,10 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 			delete(a.proxies, name)
 		}
 	}
-	clear(a.slowest)
+	clear(a.slowestByFleet)
 	a.lastRefresh = now
-	missed := a.returnedEarly && now.Sub(a.started) >= goneAfter
-	a.returnedEarly = a.returnedEarly && !missed
+	missed := a.answeredBeforeReconnects && now.Sub(a.startedAt) >= proxyGoneAfter
+	a.answeredBeforeReconnects = a.answeredBeforeReconnects && !missed
 	a.mu.Unlock()
 	if missed {
 		a.hooks.RecheckAll()
@@ -425,7 +443,7 @@ func (a *Acks) withLiveness(r proxyReport, live func(session string) bool) proxy
 	if live == nil || !r.Connected {
 		return r
 	}
-	next := r.preferLive(live)
+	next := r.preferLiveSession(live)
 	next.sessionDown = !live(next.session)
 	if next.session != r.session || next.sessionDown != r.sessionDown {
 		a.setReport(next)
@@ -434,12 +452,12 @@ func (a *Acks) withLiveness(r proxyReport, live func(session string) bool) proxy
 }
 
 // BeginTerm starts this replica's term as leader. The leader writes no statuses until every live replica has sent a
-// full report in this term. A report can arrive before the leader knows that it was elected, so BeginTerm keeps the
-// reports of this term.
+// full report in this term. Such a report can arrive before this replica knows that it was elected, so BeginTerm still
+// counts the full reports that it has already received for this term.
 func (a *Acks) BeginTerm(term uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.term, a.mirror = term, mirror{}
+	a.leaderTerm, a.mirror = term, mirror{}
 	clear(a.partialReports)
 	maps.DeleteFunc(a.fullReportTerms, func(_ string, in uint64) bool { return in < term })
 	for _, fleet := range a.proxies { // A report from an earlier term does not prove that the proxy is connected.
@@ -454,7 +472,7 @@ func (a *Acks) BeginTerm(term uint64) {
 func (a *Acks) hasFullReports(sessions []string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return !slices.ContainsFunc(sessions, func(s string) bool { return a.fullReportTerms[s] < a.term })
+	return !slices.ContainsFunc(sessions, func(s string) bool { return a.fullReportTerms[s] < a.leaderTerm })
 }
 
 // All returns the reports of all proxies that are not gone, sorted by fleet and name.
@@ -482,14 +500,14 @@ func (a *Acks) Crashes(fleet, proxy string) *xds.Crashes {
 	return a.proxies[fleet][proxy].Crashes
 }
 
-// converged returns how many proxies of a fleet have ACKed an index. It includes only the rejections that are
-// attributed to the record with the key part.
-func (a *Acks) converged(fleet string, index uint64, part record.Key, counting []string) status.Convergence {
+// converged returns how many proxies of a fleet have ACKed an index. It reports a rejection only if the rejection is
+// attributed to the record recordKey. See countedReports for the meaning of listed.
+func (a *Acks) converged(fleet string, index uint64, recordKey record.Key, listed []string) status.Convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out status.Convergence
-	id := assemble.PartID(part)
-	for _, r := range a.countedReports(a.proxies[fleet], counting) {
+	id := assemble.PartID(recordKey)
+	for _, r := range a.countedReports(a.proxies[fleet], listed) {
 		out.Counted++
 		if r.Acked >= index {
 			out.Acked++
@@ -502,13 +520,14 @@ func (a *Acks) converged(fleet string, index uint64, part record.Key, counting [
 			}
 		}
 	}
-	out.Early = out.Counted == 0 && counting == nil && a.now().Sub(a.started) < goneAfter
-	a.returnedEarly = a.returnedEarly || out.Early
+	out.Early = out.Counted == 0 && listed == nil && a.now().Sub(a.startedAt) < proxyGoneAfter
+	a.answeredBeforeReconnects = a.answeredBeforeReconnects || out.Early
 	return out
 }
 
-// countedReports yields the proxies that count towards a fleet's status. These are the listed proxies or, if listed is
-// nil, all proxies that are not gone. A listed proxy that has never reported has a zero report. The caller holds mu.
+// countedReports yields the proxies that count towards a fleet's status. If listed is not nil, these are exactly the
+// proxies that it names, with a zero report for any that has never reported. Otherwise they are all known proxies that
+// are not gone. The caller holds mu.
 func (a *Acks) countedReports(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
 	return func(yield func(string, proxyReport) bool) {
 		for _, name := range listed {
@@ -528,14 +547,14 @@ func (a *Acks) countedReports(known map[string]proxyReport, listed []string) ite
 	}
 }
 
-// minAcked returns the highest index that every counted proxy of a fleet has ACKed, and whether any of them rejects a
-// resource. A thousand proxies ACK a change in hundreds of batches, so minAcked scans all proxies only if the slowest
-// proxy may have changed.
+// minAcked returns the lowest index that any proxy from countedReports has ACKed, and whether any of these proxies
+// rejects a resource. It caches the slowest proxy, and scans the fleet again only if that may have changed, because the
+// ACKs of a thousand proxies for one change arrive in hundreds of batches.
 func (a *Acks) minAcked(fleet string, listed []string) (index uint64, rejects bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known := a.proxies[fleet]
-	if l, ok := a.slowest[fleet]; ok && !a.rejectingFleets[fleet] && known[l.proxy].Acked == l.acked &&
+	if l, ok := a.slowestByFleet[fleet]; ok && !a.rejectingFleets[fleet] && known[l.proxy].Acked == l.acked &&
 		len(listed) == l.listedCount {
 		return l.acked, false
 	}
@@ -550,12 +569,12 @@ func (a *Acks) minAcked(fleet string, listed []string) (index uint64, rejects bo
 	if !counted {
 		return 0, false
 	}
-	a.slowest[fleet] = last
+	a.slowestByFleet[fleet] = last
 	return last.acked, rejects
 }
 
-// pinsForRejections returns the pins that the current rejections call for. A record is pinned if two proxies of a fleet
-// reject it, or if the fleet's only connected proxy does.
+// pinsForRejections returns the pins that the current rejections call for. A record is pinned if two connected proxies
+// of a fleet, or its only connected proxy, blame the record for a rejection.
 func (a *Acks) pinsForRejections() []store.Pin {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -594,7 +613,7 @@ func (a *Acks) pinsForRejections() []store.Pin {
 	return out
 }
 
-// pinsForProxy returns the pins that one proxy's rejections call for, one for each record and hash.
+// pinsForProxy returns one pin for each record version that one proxy's rejections are attributed to.
 func (a *Acks) pinsForProxy(fleet string, rejections []xds.Rejection) map[string]store.Pin {
 	out := map[string]store.Pin{}
 	for _, rej := range rejections {

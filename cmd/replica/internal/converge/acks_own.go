@@ -34,7 +34,8 @@ const (
 	minBatchDelay, maxBatchDelay = time.Millisecond, 100 * time.Millisecond
 )
 
-// put stores the newest report of a proxy, and notifies wake when it is time for a batch. It does not block.
+// put stores the newest report of a proxy. The first report of a batch also schedules a signal on the channel wake,
+// after the batch delay. put does not block.
 func (o *ownReports) put(r xds.Report, wake chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -79,7 +80,7 @@ func (o *ownReports) take(full bool) []xds.Report {
 	for _, r := range taken {
 		out, r.unsent = append(out, r.Report), false
 		if !r.Connected && full {
-			o.markUnsent(r) // Send the report once more, and delete it then.
+			o.markUnsent(r) // Keep the report of a disconnected proxy for the next partial batch, which deletes it.
 		} else if !r.Connected {
 			delete(o.byProxy, proxyID{r.Fleet, r.Proxy})
 		}

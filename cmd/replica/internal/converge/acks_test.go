@@ -59,7 +59,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 			leader.now = func() time.Time { return now }
 			leader.receive(reportBatch{Session: "a@1", Full: true, Reports: []xds.Report{on("a", "stays", true)}})
 			leader.receive(reportBatch{Session: "b@1", Full: true, Reports: []xds.Report{on("b", "leaves", true)}})
-			leader.refresh(everybody, nobody)
+			leader.refreshLiveness(everybody, nobody)
 			c.leave(leader)
 			leader.hooks.Changed, leader.hooks.Reported = func() { looks++ }, func(string, bool) { looks++ }
 			leader.receive(reportBatch{Session: "a@1",
@@ -70,7 +70,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 					t.Fatalf("after %d s: %+v", second, got)
 				}
 				now = now.Add(time.Second)
-				leader.refresh(c.live, nobody)
+				leader.refreshLiveness(c.live, nobody)
 			}
 			if looks != 2 {
 				t.Errorf("the status writer was woken %d times: want once for the ACK and once for the end of the wait",
@@ -111,7 +111,7 @@ func TestBrokenStreamDoesNotHideALiveOne(t *testing.T) {
 				Full: true})
 		},
 		"a replica that died with its streams": func(leader *Acks) {
-			leader.refresh(func(s string) bool { return s != "b@1" }, func(string) []string { return nil })
+			leader.refreshLiveness(func(s string) bool { return s != "b@1" }, func(string) []string { return nil })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -141,8 +141,8 @@ func TestDeletedPodsAreForgotten(t *testing.T) {
 		}
 		leader.receive(reportBatch{Session: "a@1", Reports: []xds.Report{{Fleet: "c/ns/deleted", Proxy: "gone"}}})
 		for range 3 {
-			now = now.Add(goneAfter)
-			leader.refresh(func(string) bool { return true }, func(string) []string { return listed })
+			now = now.Add(proxyGoneAfter)
+			leader.refreshLiveness(func(string) bool { return true }, func(string) []string { return listed })
 		}
 		got := slices.Sorted(maps.Keys(leader.proxies["c/ns/gw"]))
 		if !slices.Equal(got, []string{"counts", "stays"}) || len(leader.proxies) != 1 {
@@ -256,10 +256,10 @@ func TestReportsOfManyProxiesAreDivided(t *testing.T) {
 // reconnected, their number is unknown. Their Gateway stays programmed meanwhile, unless none reconnects.
 func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
 	leader, looks := newAcks(), 0
-	now := leader.started
+	now := leader.startedAt
 	leader.now, leader.hooks.RecheckAll = func() time.Time { return now }, func() { looks++ }
 	look := func() status.Convergence {
-		leader.refresh(func(string) bool { return true }, func(string) []string { return nil })
+		leader.refreshLiveness(func(string) bool { return true }, func(string) []string { return nil })
 		return leader.converged("c/ns/gw", 7, record.Key{}, nil)
 	}
 	if got := look(); !got.Early {
@@ -268,7 +268,7 @@ func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
 	if got := leader.converged("c/ns/provisioned", 7, record.Key{}, []string{}); got.Early {
 		t.Errorf("a fleet that is known to have no proxy: %+v", got)
 	}
-	now = now.Add(goneAfter)
+	now = now.Add(proxyGoneAfter)
 	if got := look(); got.Early || looks != 1 {
 		t.Errorf("a minute later: %+v, all statuses were rechecked %d times", got, looks)
 	}
@@ -327,7 +327,7 @@ func FuzzReports(f *testing.F) {
 		leader := newAcks()
 		leader.BeginTerm(1)
 		_, _ = leader.HandleReports(t.Context(), "b-1", body)
-		leader.refresh(func(string) bool { return true }, func(string) []string { return nil })
+		leader.refreshLiveness(func(string) bool { return true }, func(string) []string { return nil })
 		leader.converged("dev/default/gw", 1, record.Key{}, nil)
 		leader.pinsForRejections()
 	})

@@ -18,8 +18,8 @@ import (
 // podCheckInterval is the interval at which the pods of connected proxies are checked.
 const podCheckInterval = 3 * time.Minute
 
-// Departed holds the proxies whose pods were deleted while the proxies were connected. Their certificates remain valid
-// for days, but these proxies get neither configuration nor new certificates.
+// Departed holds the proxies whose pods were deleted while the proxies were connected. Replicas refuse them both
+// configuration and new certificates, although their current certificates remain valid for days.
 type Departed struct {
 	mu         sync.Mutex
 	detectedAt map[xds.Identity]time.Time
@@ -41,12 +41,12 @@ func (d *Departed) Refuse(who xds.Identity) error {
 	return nil
 }
 
-// update records which connected proxies of a cluster have no pod in existing, and returns how many it has added. The
-// pods must have been listed after the proxies were seen connected.
+// update records which of a cluster's connected proxies have no pod in podUIDs, and returns how many proxies it has
+// added. The pods must have been listed after the proxies were seen connected, or a new pod would seem deleted.
 //
 // One wrong pod list must not cut off a fleet. A pod that reappears is therefore served again, and a list that contains
-// none of the proxies is ignored.
-func (d *Departed) update(connected []xds.Identity, existing map[string]bool, now time.Time) int {
+// none of the connected proxies adds nothing.
+func (d *Departed) update(connected []xds.Identity, podUIDs map[string]bool, now time.Time) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.detectedAt == nil {
@@ -54,16 +54,16 @@ func (d *Departed) update(connected []xds.Identity, existing map[string]bool, no
 	}
 	for who, since := range d.detectedAt {
 		// The pod is back, or its certificate has expired.
-		if existing[who.Proxy] || now.Sub(since) > enroll.MaxRenewal {
+		if podUIDs[who.Proxy] || now.Sub(since) > enroll.MaxRenewal {
 			delete(d.detectedAt, who)
 		}
 	}
-	if !slices.ContainsFunc(connected, func(who xds.Identity) bool { return existing[who.Proxy] }) {
+	if !slices.ContainsFunc(connected, func(who xds.Identity) bool { return podUIDs[who.Proxy] }) {
 		return 0
 	}
 	before := len(d.detectedAt)
 	for _, who := range connected {
-		if _, known := d.detectedAt[who]; !known && IsUID(who.Proxy) && !existing[who.Proxy] {
+		if _, known := d.detectedAt[who]; !known && IsUID(who.Proxy) && !podUIDs[who.Proxy] {
 			d.detectedAt[who] = now
 		}
 	}
@@ -110,7 +110,8 @@ func (c *PodChecker) disconnectDeletedPods(ctx context.Context) {
 			connected[who.Cluster] = append(connected[who.Cluster], who)
 		}
 	}
-	for _, cluster := range c.Deleted.clusters() { // Check these clusters again, because a pod may exist after all.
+	// Also check the clusters of proxies that were already cut off, because their pods may turn out to exist.
+	for _, cluster := range c.Deleted.clusters() {
 		if _, asked := connected[cluster]; !asked {
 			connected[cluster] = nil
 		}

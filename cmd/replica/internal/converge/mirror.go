@@ -13,22 +13,24 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// The writer of a member cluster keeps a mirror of the leader's state for that cluster's proxies.
+// The leader collects the reports of all proxies. The replica that writes a member cluster's statuses needs the reports
+// of that cluster's proxies, so it keeps a copy of them, called the mirror.
 
 // A MirrorUpdate holds the proxy records that have changed since a Subscription's previous update.
 type MirrorUpdate struct {
-	// Full means that the update has all proxy records of Clusters, and replaces the mirror.
+	// Full means that the update has the records of all proxies in the member clusters listed in Clusters, and replaces
+	// the whole mirror.
 	Full     bool          `json:",omitempty"`
 	Clusters []string      `json:",omitempty"`
 	Uptime   time.Duration `json:",omitempty"` // the leader's uptime
 	Proxies  []ProxyRecord `json:",omitempty"`
-	// Fleets maps each fleet to the index of its last change on the leader, or to 0 if the fleet is gone. The leader
-	// serves at least the index Served. Proxies acknowledge the leader's indexes, and the writer's own indexes may be
-	// higher: see serving.AlignCall.
+	// Fleets maps each fleet to the log index of its last change on the leader, or to 0 if the fleet is gone. These
+	// indexes account for the log at least up to the index in Served. The receiver needs them because proxies
+	// acknowledge the leader's indexes, whereas its own index for the same change may be higher. See serving.AlignCall.
 	Fleets map[string]uint64 `json:",omitempty"`
 	Served uint64
-	// Aligned means that the indexes of all fleets that are missing from Fleets are unchanged. Otherwise Fleets covers
-	// only the fleets in Proxies.
+	// Aligned means that Fleets includes every fleet whose index has changed, so the index of each omitted fleet is
+	// still valid at Served. Otherwise Fleets covers only the fleets that occur in Proxies.
 	Aligned bool `json:",omitempty"`
 }
 
@@ -50,9 +52,9 @@ type Subscription struct {
 
 	sentFull    bool
 	sentIndexes map[string]uint64
-	// alignedIndex and alignedAt are the served index and the time of the last update with Aligned set.
-	alignedIndex uint64
-	alignedAt    time.Time
+	// lastAlignedIndex and lastAlignedAt are the Served index and the time of the last update that had Aligned set.
+	lastAlignedIndex uint64
+	lastAlignedAt    time.Time
 }
 
 // Subscribe tracks the proxy records of the given clusters, and replaces any earlier Subscription for them. wake is
@@ -100,17 +102,18 @@ func (s *Subscription) Close() {
 	maps.DeleteFunc(a.subscriptions, func(_ string, other *Subscription) bool { return other == s })
 }
 
-// Take returns the next update, or nil if no record has changed. If align is set, a higher served index also counts as
-// a change. Otherwise the indexes of all fleets are compared at most once a second. Take must not be called
+// Take returns the next update, or nil if there is nothing to send. If the leader's served index has changed, the
+// update may also list every fleet whose index has changed (see MirrorUpdate.Aligned). With forceAligned, it always
+// does. Otherwise it does so at most once a second, and only if a proxy record has changed too. Take must not be called
 // concurrently.
-func (s *Subscription) Take(align bool) *MirrorUpdate {
+func (s *Subscription) Take(forceAligned bool) *MirrorUpdate {
 	if s == nil {
 		return nil
 	}
 	e, pipe, now := s.takeRecords(), s.progress.Pipeline, s.progress.Acks.now()
 	e.Served, e.Fleets = pipe.ServedIndex(), map[string]uint64{}
-	e.Aligned = e.Served != s.alignedIndex && len(s.sentIndexes) > 0 &&
-		(align || len(e.Proxies) > 0 && now.Sub(s.alignedAt) >= time.Second)
+	e.Aligned = e.Served != s.lastAlignedIndex && len(s.sentIndexes) > 0 &&
+		(forceAligned || len(e.Proxies) > 0 && now.Sub(s.lastAlignedAt) >= time.Second)
 	if !e.Full && len(e.Proxies) == 0 && !e.Aligned {
 		return nil
 	}
@@ -119,27 +122,27 @@ func (s *Subscription) Take(align bool) *MirrorUpdate {
 		s.sentIndexes[r.Report.Fleet], e.Fleets[r.Report.Fleet] = last, last
 	}
 	if e.Aligned {
-		s.alignedIndex, s.alignedAt = e.Served, now
+		s.lastAlignedIndex, s.lastAlignedAt = e.Served, now
 		s.addChangedIndexes(e.Fleets)
 	}
 	return e
 }
 
-// addChangedIndexes adds to changed each fleet whose index differs from the index last sent. It forgets fleets that
-// have neither an index nor proxy records.
+// addChangedIndexes adds each fleet whose last-change index differs from the one last sent to the given map. It stops
+// tracking fleets that have neither an index nor proxy records.
 func (s *Subscription) addChangedIndexes(changed map[string]uint64) {
 	for fleet, sent := range s.sentIndexes {
 		last := s.progress.Pipeline.Due(fleet, math.MaxUint64)
 		if last != sent {
 			s.sentIndexes[fleet], changed[fleet] = last, last
 		}
-		if last == 0 && !s.progress.Acks.hasRecords(fleet) {
+		if last == 0 && !s.progress.Acks.hasProxyRecords(fleet) {
 			delete(s.sentIndexes, fleet)
 		}
 	}
 }
 
-func (a *Acks) hasRecords(fleet string) bool {
+func (a *Acks) hasProxyRecords(fleet string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.proxies[fleet]) > 0
@@ -151,7 +154,7 @@ func (s *Subscription) takeRecords() *MirrorUpdate {
 	defer a.mu.Unlock()
 	now := a.now()
 	if !s.sentFull {
-		e.Full, e.Clusters, e.Uptime, s.sentFull = true, s.clusters, now.Sub(a.started), true
+		e.Full, e.Clusters, e.Uptime, s.sentFull = true, s.clusters, now.Sub(a.startedAt), true
 	}
 	for id := range s.changed {
 		if r, known := a.proxies[id.fleet][id.proxy]; known {
@@ -169,11 +172,12 @@ type mirror struct {
 	alignedIndex uint64 // MirrorUpdate.Served of the last update with Aligned set
 }
 
-// leaderIndex pairs an entry of MirrorUpdate.Fleets with MirrorUpdate.Served.
+// leaderIndex holds the log index of a fleet's last change on the leader, and the index that the leader served when it
+// sent that value.
 type leaderIndex struct{ lastChange, served uint64 }
 
-// UpdateMirror applies an update from the leader of the given term. It ignores the update if this replica has been
-// elected in a later term.
+// UpdateMirror applies an update from the leader of the given Raft term. It ignores the update if this replica has
+// itself been elected leader in a later term.
 func (p *Progress) UpdateMirror(term uint64, e *MirrorUpdate) {
 	fleets, indexes := p.Acks.applyMirrorUpdate(term, e)
 	for fleet, index := range indexes {
@@ -195,14 +199,14 @@ func (a *Acks) applyMirrorUpdate(term uint64, e *MirrorUpdate) (fleets map[strin
 	indexes map[string]leaderIndex) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if term < max(a.term, a.newestReportTerm) || !e.Full && a.mirror.clusters == nil {
+	if term < max(a.leaderTerm, a.newestReportTerm) || !e.Full && a.mirror.clusters == nil {
 		return nil, nil
 	}
 	now, fleets := a.now(), map[string]bool{}
 	if e.Full {
 		a.resetMirror(e.Clusters)
-		if started := now.Add(-e.Uptime); started.After(a.started) {
-			a.started = started
+		if started := now.Add(-e.Uptime); started.After(a.startedAt) {
+			a.startedAt = started
 		}
 	}
 	for _, r := range e.Proxies {
@@ -233,13 +237,15 @@ func (a *Acks) resetMirror(clusters []string) {
 		if cluster := clusterOf(fleet); next.clusters[cluster] || a.mirror.clusters[cluster] {
 			delete(a.proxies, fleet)
 			delete(a.rejectingFleets, fleet)
-			delete(a.slowest, fleet)
+			delete(a.slowestByFleet, fleet)
 		}
 	}
 	a.mirror = next
 }
 
-// requiredIndex returns the index that a fleet must have ACKed for all changes up to index to be live.
+// requiredIndex returns the index that a fleet's proxies must have ACKed to have all changes up to the given index. If
+// the fleet is mirrored, and the leader has served that far, the result is at most the leader's index for the fleet's
+// last change.
 func (p *Progress) requiredIndex(fleet string, index uint64) uint64 {
 	index = p.Pipeline.Due(fleet, index)
 	p.Acks.mu.Lock()
@@ -252,5 +258,5 @@ func (p *Progress) requiredIndex(fleet string, index uint64) uint64 {
 
 // WatchMirror is like Watch, for the proxy records that this replica mirrors. It runs until ctx is done.
 func (p *Progress) WatchMirror(ctx context.Context) {
-	loop.Every(ctx, time.Second, func() { p.Acks.refresh(nil, p.listedProxies) })
+	loop.Every(ctx, time.Second, func() { p.Acks.refreshLiveness(nil, p.listedProxies) })
 }

@@ -36,7 +36,7 @@ func TestAWriterJudgesProxiesAsTheLeaderDoes(t *testing.T) {
 		r, now, dead := rand.New(rand.NewPCG(seed, 0)), time.Now(), map[string]bool{}
 		leader, writer := &Progress{Pipeline: pipe, Acks: newAcks()}, &Progress{Pipeline: pipe, Acks: newAcks()}
 		leader.Acks.now, writer.Acks.now = func() time.Time { return now }, func() time.Time { return now }
-		leader.Acks.started, writer.Acks.started = now, now
+		leader.Acks.startedAt, writer.Acks.startedAt = now, now
 		woken, unlisted := true, func(string) []string { return nil }
 		s := leader.Subscribe([]string{"c"}, func() { woken = true })
 		for step := range 200 {
@@ -57,12 +57,12 @@ func TestAWriterJudgesProxiesAsTheLeaderDoes(t *testing.T) {
 				}
 				leader.Acks.receive(reportBatch{Session: session, Reports: []xds.Report{report}})
 			}
-			leader.Acks.refresh(func(session string) bool { return !dead[session] }, unlisted)
+			leader.Acks.refreshLiveness(func(session string) bool { return !dead[session] }, unlisted)
 			if e := s.Take(false); e != nil && woken {
 				writer.UpdateMirror(1, transmit(t, e))
 			}
 			woken = false
-			writer.Acks.refresh(nil, unlisted)
+			writer.Acks.refreshLiveness(nil, unlisted)
 			judge := func(a *Acks) string {
 				return fmt.Sprintln(a.converged(fleet, uint64(step*9/10), record.Key{}, nil)) +
 					fmt.Sprintln(a.minAcked(fleet, nil)) + fmt.Sprintln(a.runningIndex(fleet, nil))

@@ -1,6 +1,6 @@
 // Package converge tracks whether the proxies of each fleet run the committed configuration. It collects their ACKs on
-// the leader. It also decides which earlier version of a record they run if they reject the newest version, or if an
-// operator rolls it back.
+// the leader. It also decides which earlier version of a record the proxies run when they reject the newest version, or
+// when an operator rolls a route back.
 package converge
 
 import (
@@ -18,8 +18,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Progress compares the indexes that proxies have ACKed with the served index. The leader knows all proxies, and a
-// writer knows the proxies of its clusters.
+// Progress tells how far proxies have caught up, by comparing the log indexes that they have ACKed with the indexes of
+// their fleets' changes. On the leader it covers all proxies. On a replica that writes the statuses of some member
+// clusters, it covers the proxies of those clusters.
 type Progress struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -32,7 +33,8 @@ func (p *Progress) Converged(fleet string, index uint64, part record.Key) status
 	return p.Acks.converged(fleet, p.requiredIndex(fleet, index), part, countedProxies(state))
 }
 
-// countedProxies returns the proxies whose ACKs determine a fleet's status. Nil means all proxies that are not gone.
+// countedProxies returns the names of the proxies whose ACKs determine a fleet's status. A nil result means that the
+// fleet has no list of proxies, so every proxy that was recently connected counts.
 func countedProxies(state store.Fleet) []string {
 	if state.Provisioned && state.Proxies == nil {
 		return []string{}
@@ -51,9 +53,9 @@ func (p *Progress) AckedIndex(fleet string) (uint64, bool) {
 	return index, rejects
 }
 
-// Unconverged returns the fleets whose last change at least one proxy has not acknowledged. It checks one member
-// cluster, or all if cluster is "". tooEarly means that the replicas have just started, and know no proxies of any of
-// the fleets yet.
+// Unconverged returns the fleets in which at least one proxy has not acknowledged the last change. It checks one member
+// cluster, or all clusters if cluster is "". tooEarly means that the result is not reliable, because the replicas have
+// just started and know no proxy of any checked fleet yet.
 func (p *Progress) Unconverged(cluster string) (fleets []string, tooEarly bool) {
 	heard := false
 	for _, k := range p.Pipeline.Gateways() {
@@ -70,11 +72,12 @@ func (p *Progress) Unconverged(cluster string) (fleets []string, tooEarly bool) 
 	return fleets, tooEarly && !heard
 }
 
-// Watch checks every second which proxies are connected to the live sessions. It runs on the leader.
+// Watch runs on the leader until ctx is done. Every second, it updates which proxies count as connected, based on which
+// replica sessions are live.
 func (p *Progress) Watch(ctx context.Context, leader *shard.Leader) {
 	loop.Every(ctx, time.Second, func() {
 		live := leader.Live()
-		p.Acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, p.listedProxies)
+		p.Acks.refreshLiveness(func(session string) bool { _, ok := live[session]; return ok }, p.listedProxies)
 	})
 }
 
@@ -89,8 +92,8 @@ func (p *Progress) HasReports(leader *shard.Leader) bool {
 	return len(names) > 0 && p.Acks.hasFullReports(names)
 }
 
-// AwaitReports waits until every live replica has reported its proxies. It gives up after twice shard.Silence, so that
-// an unresponsive replica cannot block it. It returns false if ctx ends first.
+// AwaitReports waits until every live replica has reported its proxies. It stops waiting after twice shard.Silence, so
+// that an unresponsive replica cannot block the caller. It returns false only if ctx ends first.
 func (p *Progress) AwaitReports(ctx context.Context, leader *shard.Leader) bool {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

@@ -17,15 +17,15 @@ import (
 // rollbackTimeout limits how long a rollback request may take after the leader has returned its commit index.
 const rollbackTimeout = 20 * time.Second
 
-// RollBack carries out a rollback request. It first waits until this replica serves the leader's commit index, because
-// the replica may lag behind the state that the operator has seen.
-func (v *Versions) RollBack(ctx context.Context, q api.RollbackRequest, committed uint64) (answer api.RollbackAnswer,
+// RollBack carries out a rollback request. It first waits until this replica serves commitIndex, the leader's commit
+// index, because the replica may lag behind the state that the operator has seen.
+func (v *Versions) RollBack(ctx context.Context, q api.RollbackRequest, commitIndex uint64) (answer api.RollbackAnswer,
 	err error) {
 	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
 	defer cancel()
 	key := record.Key{Cluster: q.Cluster, Namespace: q.Namespace, Kind: record.KindRoute, Name: q.Kind + "/" + q.Name}
-	if err = v.Pipeline.Await(ctx, committed); err == nil {
-		answer, err = v.rollBack(ctx, key, q)
+	if err = v.Pipeline.Await(ctx, commitIndex); err == nil {
+		answer, err = v.changeServedVersion(ctx, key, q)
 	}
 	if err == nil && !v.dryRun && v.Pipeline.Await(ctx, answer.Index) == nil {
 		rec, _ := v.Store.Get(key) // Ignore the error: the change has been made either way.
@@ -42,8 +42,8 @@ func (RefusedError) HTTPStatus() int { return http.StatusConflict }
 
 func refusef(format string, args ...any) error { return RefusedError{fmt.Errorf(format, args...)} }
 
-// rollBack changes which version of a route is served.
-func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackRequest) (none api.RollbackAnswer,
+// changeServedVersion changes which version of a route is served.
+func (v *Versions) changeServedVersion(ctx context.Context, key record.Key, q api.RollbackRequest) (none api.RollbackAnswer,
 	err error) {
 	rec, err := v.Store.Get(key)
 	if err != nil {
@@ -54,7 +54,7 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 	case q.Undo && !rolledBack:
 		return none, refusef("it is not rolled back")
 	case q.Undo:
-		return v.undo(ctx, rec, q)
+		return v.undoRollback(ctx, rec, q)
 	case q.To > v.Store.Applied():
 		return none, refusef("there is no index %d yet: see fleetgate history", q.To)
 	case q.To == 0 && rolledBack:
@@ -66,11 +66,11 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 	}
 	if objectVersion(earlier) == objectVersion(now.newest) {
 		if now.rolledBack() {
-			return v.undo(ctx, rec, q)
+			return v.undoRollback(ctx, rec, q)
 		}
 		return api.RollbackAnswer{Serves: fmt.Sprintf("the route itself has not changed since index %d", q.To)}, nil
 	}
-	return v.serveEarlier(ctx, key, now, *earlier, detailsOf(now, q, which), q)
+	return v.serveEarlier(ctx, key, now, *earlier, requestedRollbackDetails(now, q, which), q)
 }
 
 // serveEarlier checks an earlier content of a route, and starts serving it.
@@ -86,7 +86,7 @@ func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVe
 	if err := v.checkServable(now.newest, access); err != nil {
 		return none, err
 	}
-	losses, err := v.checkProtection(ctx, key, now, &earlier, q.Force)
+	losses, err := v.checkLostAccessChecks(ctx, key, now, &earlier, q.Force)
 	if err != nil {
 		return none, err
 	}
@@ -99,9 +99,9 @@ func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVe
 	return answer, err
 }
 
-// undo ends a rollback at the request of an operator.
-func (v *Versions) undo(ctx context.Context, rec *store.Record, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	losses, err := v.checkProtection(ctx, rec.Key, routeVersionsOf(rec), nil, q.Force)
+// undoRollback ends a rollback at the request of an operator.
+func (v *Versions) undoRollback(ctx context.Context, rec *store.Record, q api.RollbackRequest) (api.RollbackAnswer, error) {
+	losses, err := v.checkLostAccessChecks(ctx, rec.Key, routeVersionsOf(rec), nil, q.Force)
 	if err != nil {
 		return api.RollbackAnswer{}, err
 	}
@@ -124,7 +124,7 @@ func (v *Versions) undo(ctx context.Context, rec *store.Record, q api.RollbackRe
 // and end time.
 func (v *Versions) amendRollback(ctx context.Context, rec *store.Record, q api.RollbackRequest) (out api.RollbackAnswer,
 	err error) {
-	t := detailsOf(routeVersionsOf(rec), q, "")
+	t := requestedRollbackDetails(routeVersionsOf(rec), q, "")
 	out = api.RollbackAnswer{Serves: t.describeServed(v.isOrWouldBe()), RolledBack: true}
 	if q.Seconds > 0 || q.Reason != "" {
 		out, err = v.beginRollback(ctx, rec.Key,
@@ -143,7 +143,7 @@ func (v *Versions) beginRollback(ctx context.Context, key record.Key, back store
 	}
 	back.Until, back.Reason = t.until, t.String()
 	if v.Store.Level() >= format.Causes {
-		back.Version, back.Note = t.version, t.reason
+		back.Version, back.Note = t.versionDescription, t.reason
 	}
 	res, err := v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: key, Rollback: &back,
 		Time: time.Now().Unix(), By: by, Why: back.Reason}})
@@ -154,12 +154,12 @@ func (v *Versions) beginRollback(ctx context.Context, key record.Key, back store
 		return none, err
 	}
 	if rec, err := v.Store.Get(key); err != nil || res.Code != "" || !routeVersionsOf(rec).rolledBack() {
-		return none, RefusedError{errChanged}
+		return none, RefusedError{errRouteChanged}
 	}
 	return api.RollbackAnswer{Serves: t.describeServed(v.isOrWouldBe()), Index: res.Index, RolledBack: true}, nil
 }
 
-var errChanged = errors.New("the route has changed in the meantime: see fleetgate history, and try again")
+var errRouteChanged = errors.New("the route has changed in the meantime: see fleetgate history, and try again")
 
 // isOrWouldBe returns the verb for a response message: "would be" in a dry run, and "is" otherwise.
 func (v *Versions) isOrWouldBe() string {
@@ -169,43 +169,44 @@ func (v *Versions) isOrWouldBe() string {
 	return "is"
 }
 
-// These parts of store.Rollback.Reason must not change, because releasedTerms and v0.4.0 replicas split the text at
-// them.
+// These constants are the fixed parts of the sentence in store.Rollback.Reason. They must not change, because
+// releasedTerms and v0.4.0 replicas split the sentence at them.
 const (
-	reasonPrefix = "rolled back: "
-	reasonServed = " served"
-	reasonUntil  = " until "
-	reasonNote   = " ("
+	reasonPrefix       = "rolled back: "
+	reasonServedMarker = " served"
+	reasonUntilMarker  = " until "
+	reasonNoteMarker   = " ("
 )
 
-// releasedTerms returns the version and the note of a rollback that began below format.Causes. The store has them only
-// inside the sentence from rollbackDetails.String, so that sentence is a released format.
+// releasedTerms extracts the description of the served version and the operator's note from store.Rollback.Reason. A
+// rollback that began at a format level below format.Causes has no separate fields for them. Earlier releases have
+// stored such sentences, so the wording of rollbackDetails.String must not change.
 func releasedTerms(message string) (which, note string) {
-	which, rest, _ := strings.Cut(strings.TrimPrefix(message, reasonPrefix), " is"+reasonServed)
-	_, note, _ = strings.Cut(rest, reasonNote)
+	which, rest, _ := strings.Cut(strings.TrimPrefix(message, reasonPrefix), " is"+reasonServedMarker)
+	_, note, _ = strings.Cut(rest, reasonNoteMarker)
 	return which, strings.TrimSuffix(note, ")")
 }
 
 // rollbackDetails describes a rollback. Its String method produces store.Rollback.Reason.
 type rollbackDetails struct {
-	version string // describes the version that is served
-	until   int64  // Unix seconds; 0 means until the route changes
-	reason  string
-	deleted bool // whether the version replaces a deleted route
+	versionDescription string // describes the version that is served
+	until              int64  // Unix seconds; 0 means until the route changes
+	reason             string
+	routeDeleted       bool // whether the version replaces a deleted route
 }
 
-// detailsOf returns the details of the rollback that q requests. Fields that q leaves empty keep their values from the
+// requestedRollbackDetails returns the details of the rollback that q requests. Fields that q leaves empty keep their values from the
 // current rollback.
-func detailsOf(now routeVersions, q api.RollbackRequest, which string) rollbackDetails {
-	t := rollbackDetails{deleted: now.newest == nil}
+func requestedRollbackDetails(now routeVersions, q api.RollbackRequest, which string) rollbackDetails {
+	t := rollbackDetails{routeDeleted: now.newest == nil}
 	if back := now.rollback; now.rolledBack() {
-		t.version, t.until, t.reason = back.Version, back.Until, back.Note
+		t.versionDescription, t.until, t.reason = back.Version, back.Until, back.Note
 		if back.Version == "" {
-			t.version, t.reason = releasedTerms(back.Reason)
+			t.versionDescription, t.reason = releasedTerms(back.Reason)
 		}
 	}
 	if which != "" {
-		t.version, t.until = which, 0
+		t.versionDescription, t.until = which, 0
 	}
 	if q.Seconds > 0 {
 		t.until = time.Now().Unix() + q.Seconds
@@ -217,20 +218,20 @@ func detailsOf(now routeVersions, q api.RollbackRequest, which string) rollbackD
 }
 
 func (t rollbackDetails) describeServed(is string) string {
-	text := t.version + " " + is + reasonServed
-	if t.deleted {
+	text := t.versionDescription + " " + is + reasonServedMarker
+	if t.routeDeleted {
 		text += " in place of the deleted route"
 	}
 	if t.until == 0 {
-		return text + reasonUntil + "the route changes"
+		return text + reasonUntilMarker + "the route changes"
 	}
-	return text + reasonUntil + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
+	return text + reasonUntilMarker + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
 }
 
 func (t rollbackDetails) String() string {
 	text := reasonPrefix + t.describeServed("is")
 	if t.reason != "" {
-		text += reasonNote + t.reason + ")"
+		text += reasonNoteMarker + t.reason + ")"
 	}
 	return text
 }

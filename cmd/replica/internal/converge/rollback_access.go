@@ -13,31 +13,31 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Neither a rollback nor its undo may remove a route's protection unnoticed. Both compare the configuration that is
-// served before and after the change.
+// Neither a rollback nor its undo may remove access checks from a route without the operator noticing. Both therefore
+// compare the checks of the configuration that is served now with those of the configuration that would be served.
 
 const applyInsteadHint = ". What is served has not changed; apply the version that you want"
 
-// checkServable returns an error if package assemble would refuse to serve an earlier content of a route, because its
-// AccessPolicies differ from the newest content's. access identifies the AccessPolicies that the earlier content would
-// have now.
-func (v *Versions) checkServable(newest *store.Content, access string) error {
+// checkServable returns an error if package assemble would refuse to serve an earlier version of a route, because that
+// version's AccessPolicies differ from the newest version's or cannot be enforced. accessHash is the hash of the
+// AccessPolicies that would apply to the earlier version now.
+func (v *Versions) checkServable(newest *store.Content, accessHash string) error {
 	switch want := record.AccessIn(payloadOf(newest)); {
-	case access != "" && (access == record.ReasonNotEnforced || v.Store.Level() < format.Policies):
+	case accessHash != "" && (accessHash == record.ReasonNotEnforced || v.Store.Level() < format.Policies):
 		return refusef("that version cannot be served with the route's AccessPolicy" + applyInsteadHint)
-	case want != "" && want != access:
+	case want != "" && want != accessHash:
 		return refusef("with that version, other requests would pass the route's AccessPolicies" + applyInsteadHint)
 	}
 	return nil
 }
 
-// checkProtection returns the access checks that requests would lose if an earlier content of a route were served. If
-// earlier is nil, it examines the newest content instead. It returns an error if any check would be lost, unless force
-// is set. Even with force, it refuses an earlier content that would leave currently protected requests without any
-// AccessPolicy.
-func (v *Versions) checkProtection(ctx context.Context, key record.Key, now routeVersions, earlier *store.Content,
+// checkLostAccessChecks describes the access checks that requests would no longer undergo if the given earlier version
+// of a route were served. If that argument is nil, as for an undo, it examines the newest version instead. It returns
+// an error if any check would be lost, unless force is set. Even with force, it refuses an earlier version under which
+// requests that are protected now would have no AccessPolicy at all.
+func (v *Versions) checkLostAccessChecks(ctx context.Context, key record.Key, now routeVersions, earlier *store.Content,
 	force bool) ([]string, error) {
-	losses, err := v.protectionLosses(ctx, key, now, earlier)
+	losses, err := v.lostAccessChecks(ctx, key, now, earlier)
 	if err != nil {
 		return nil, fmt.Errorf("comparing the protection of both versions: %w", err)
 	}
@@ -63,9 +63,10 @@ func (v *Versions) checkProtection(ctx context.Context, key record.Key, now rout
 	return out, nil
 }
 
-// protectionLosses returns the access checks that a version of a route lacks, compared with the served configuration
-// and with each result of protectionBaselines.
-func (v *Versions) protectionLosses(ctx context.Context, key record.Key, now routeVersions,
+// lostAccessChecks returns the access checks that would be lost if the given earlier version of a route, or the newest
+// version if that is nil, were served. It compares with the served configuration, and with each result of
+// protectionBaselines.
+func (v *Versions) lostAccessChecks(ctx context.Context, key record.Key, now routeVersions,
 	earlier *store.Content) ([]planner.Loss, error) {
 	forms, err := protectionBaselines(v.Store, key, now)
 	if err != nil {
@@ -89,7 +90,8 @@ func (v *Versions) protectionLosses(ctx context.Context, key record.Key, now rou
 		var more []planner.Loss
 		more, err = losses(records.Serving(key, &forms[i]))
 		for _, l := range more {
-			// A policy that was deleted before the route may have been deleted on purpose.
+			// Only the first baseline can cause a refusal that --force does not override. The others may include a
+			// policy that was deleted on purpose before the route was.
 			l.Unguarded = l.Unguarded && i == 0
 			all = append(all, l)
 		}
@@ -97,11 +99,15 @@ func (v *Versions) protectionLosses(ctx context.Context, key record.Key, now rou
 	return all, err
 }
 
-// protectionBaselines returns the contents that show how a route is protected, in this order:
+// protectionBaselines returns the compiled contents of a route whose access checks a rollback must preserve, in this
+// order:
 //   - The content that is served, or that was served until the route was deleted.
-//   - For a deleted route, each content of that version with additional AccessPolicies, because these policies may have
-//     been deleted just before the route.
-//   - The content of that version with the fewest problems, because an invalid filter hides its own check.
+//   - For a deleted route, each older content that was compiled from the same version of the route and had additional
+//
+// AccessPolicies. These policies may have been deleted just before the route, as a part of the same deletion.
+//   - Among the contents compiled from the same version of the route, the one with the fewest problems. A content in
+//
+// which a filter is invalid does not show that filter's access check.
 func protectionBaselines(db *store.Store, key record.Key, now routeVersions) (forms []store.Content, err error) {
 	add := func(c *store.Content) {
 		if c != nil && !slices.ContainsFunc(forms, func(f store.Content) bool { return f.Hash == c.Hash }) {
@@ -124,7 +130,7 @@ func protectionBaselines(db *store.Store, key record.Key, now routeVersions) (fo
 	if err != nil || len(forms) == 0 {
 		return nil, err
 	}
-	best, err := healthiestContent(db, key, &forms[0])
+	best, err := contentWithFewestProblems(db, key, &forms[0])
 	add(best)
 	return forms, err
 }

@@ -9,21 +9,22 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// endRollbacks ends the rollbacks that have expired, or whose routes have changed. It also drops prepared rollbacks
-// that a replica has abandoned. before and after map each preparation in progress to the time when it was first seen.
-func (v *Versions) endRollbacks(ctx context.Context, before map[store.Key]time.Time) (after map[store.Key]time.Time) {
+// endObsoleteRollbacks ends the rollbacks that have expired, or whose routes have changed. It also drops rollbacks that
+// a replica has prepared but never begun. To recognize those, it returns the time at which it first saw each prepared
+// rollback. The caller passes that map to the next call.
+func (v *Versions) endObsoleteRollbacks(ctx context.Context, oldFirstSeen map[store.Key]time.Time) (firstSeen map[store.Key]time.Time) {
 	const longest = 2 * rollbackTimeout
 	now := time.Now()
-	after = map[store.Key]time.Time{}
+	firstSeen = map[store.Key]time.Time{}
 	for _, k := range v.Store.Rollbacks() {
 		rec, err := v.Store.Get(k)
 		if err != nil || rec == nil {
 			continue
 		}
 		if rec.Prepared != nil {
-			after[k] = cmp.Or(before[k], now)
-			if now.Sub(after[k]) > longest {
-				v.dropPreparation(ctx, k)
+			firstSeen[k] = cmp.Or(oldFirstSeen[k], now)
+			if now.Sub(firstSeen[k]) > longest {
+				v.dropPreparedRollback(ctx, k)
 			}
 		}
 		switch {
@@ -34,7 +35,7 @@ func (v *Versions) endRollbacks(ctx context.Context, before map[store.Key]time.T
 			_, _ = v.endRollback(ctx, rec, "", "the rollback ended, because its time was over")
 		}
 	}
-	return after
+	return firstSeen
 }
 
 // endRollback ends a record's rollback, unless a newer rollback has replaced it.
@@ -43,8 +44,8 @@ func (v *Versions) endRollback(ctx context.Context, rec *store.Record, by, why s
 		Time: time.Now().Unix(), By: by, Why: why}})
 }
 
-// endRejectedRollback ends a rollback if pin shows that proxies reject the rollback's version. It reports whether pin
-// was about a rollback.
+// endRejectedRollback ends a route's rollback if the version that proxies reject, which pin identifies, is the version
+// that the rollback serves. It reports whether that is the case.
 func (v *Versions) endRejectedRollback(ctx context.Context, pin store.Pin) bool {
 	rec, err := v.Store.Get(pin.Key)
 	if err != nil || rec == nil || rec.Rollback == nil || !strings.HasPrefix(pin.Hash, rec.Rollback.Content.Hash) {
@@ -56,8 +57,8 @@ func (v *Versions) endRejectedRollback(ctx context.Context, pin store.Pin) bool 
 	return true
 }
 
-// dropPreparation discards a record's prepared rollback.
-func (v *Versions) dropPreparation(ctx context.Context, k store.Key) {
+// dropPreparedRollback discards a record's prepared rollback.
+func (v *Versions) dropPreparedRollback(ctx context.Context, k store.Key) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, _ = v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: k, Prepare: true}})

@@ -10,7 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// routeVersions is the state of a route at one index.
+// routeVersions holds a route's newest content and its rollback, if any, as of one log index.
 type routeVersions struct {
 	newest   *store.Content // nil if the route does not exist
 	rollback *store.Rollback
@@ -27,8 +27,8 @@ func routeVersionsOf(rec *store.Record) (v routeVersions) {
 	return v
 }
 
-// rolledBack reports whether a rollback is in effect. A rollback that replaces another version of the route has no
-// effect.
+// rolledBack reports whether a rollback is in effect. A rollback applies only while the route's newest version is the
+// one that the rollback replaced.
 func (v routeVersions) rolledBack() bool {
 	return v.rollback != nil && v.rollback.Replaces == objectVersion(v.newest)
 }
@@ -55,13 +55,13 @@ func (v routeVersions) beforeEntry(p store.Past) routeVersions {
 	return v
 }
 
-// objectVersion returns the version of the object that a route was compiled from. A deleted route and its placeholder
-// content both have the version of the zero object.
+// objectVersion returns the version of the Kubernetes object from which a route's content was compiled. Nil, and the
+// placeholder that is stored for a deleted route, both yield the version of the zero record.Object.
 func objectVersion(c *store.Content) string { return record.ObjectIn(payloadOf(c)).Version() }
 
-// walkHistory calls f for each history entry, newest first, until f returns false. own is true for the entries of the
-// given route. The walk stops at the removal of the route's cluster, because older entries belong to another cluster of
-// the same name.
+// walkHistory calls f for each history entry, newest first, until f returns false. The second argument of f tells
+// whether the entry is about the route key. The walk stops at an entry that records the removal of the route's member
+// cluster, because older entries belong to an earlier cluster of the same name.
 func walkHistory(db *store.Store, key record.Key, f func(p store.Past, own bool, became *store.Content) bool) error {
 	err := db.History(func(p store.Past, became *store.Content) bool {
 		return p.Key != (record.Key{Cluster: key.Cluster}) && f(p, p.Key == key, became)
@@ -72,12 +72,12 @@ func walkHistory(db *store.Store, key record.Key, f func(p store.Past, own bool,
 	return nil
 }
 
-// earlierVersion returns the content of a route that was served as of an index, and a description of it. If index is 0,
-// it returns the content that was served before the newest change to the route itself.
+// earlierVersion returns the content of a route that was served at a log index, and a description of that version for
+// messages. If index is 0, it returns the content that was served before the route was last edited or deleted.
 func earlierVersion(db *store.Store, key record.Key, now routeVersions, index uint64) (*store.Content, string, error) {
 	which, reached := fmt.Sprintf("the version as of index %d", index), index == 0
 	if index == 0 {
-		change, err := newestChange(db, key, now)
+		change, err := lastEditIndex(db, key, now)
 		if err != nil {
 			return nil, "", err
 		}
@@ -102,13 +102,13 @@ func earlierVersion(db *store.Store, key record.Key, now routeVersions, index ui
 	case !reached:
 		return nil, "", fmt.Errorf("the history does not reach back to index %d: see fleetgate history", index)
 	}
-	best, err := healthiestContent(db, key, then.served())
+	best, err := contentWithFewestProblems(db, key, then.served())
 	return best, which, err
 }
 
-// newestChange returns the index of the newest change of a route itself: an edit, or its deletion. Deleting a route and
-// creating it again counts as one edit.
-func newestChange(db *store.Store, key record.Key, now routeVersions) (index uint64, err error) {
+// lastEditIndex returns the log index at which a route was last edited or deleted. It ignores recompilations that other
+// objects have caused. Deleting a route and creating it again with another spec counts as one edit.
+func lastEditIndex(db *store.Store, key record.Key, now routeVersions) (index uint64, err error) {
 	var created *store.Content
 	err = walkHistory(db, key, func(p store.Past, own bool, became *store.Content) bool {
 		switch {
@@ -158,21 +158,22 @@ func specOf(c *store.Content) []byte {
 	return route.Spec
 }
 
-// healthiestContent searches all contents that were compiled from the same route version as form, and returns the
-// newest content with the fewest problems. This matters if the version cannot be recompiled, because its spec was not
-// kept or its cluster is not being read.
-func healthiestContent(db *store.Store, key record.Key, form *store.Content) (*store.Content, error) {
+// contentWithFewestProblems considers the given content and all contents in the history that were compiled from the
+// same version of the route. It returns the one with the fewest problems, preferring the given content and then newer
+// ones. The choice matters if the version cannot be recompiled, because its spec was not kept or its cluster is not
+// being read.
+func contentWithFewestProblems(db *store.Store, key record.Key, content *store.Content) (*store.Content, error) {
 	problems := func(c *store.Content) int {
 		var route struct{ Problems []record.Problem }
 		_ = record.Unmarshal(c.Payload, &route)
 		return len(record.WithoutNotices(route.Problems))
 	}
-	version, fewest := objectVersion(form), problems(form)
+	version, fewest := objectVersion(content), problems(content)
 	err := walkHistory(db, key, func(p store.Past, own bool, _ *store.Content) bool {
 		if own && p.Was != nil && objectVersion(p.Was) == version && problems(p.Was) < fewest {
-			form, fewest = p.Was, problems(p.Was)
+			content, fewest = p.Was, problems(p.Was)
 		}
 		return fewest > 0
 	})
-	return form, err
+	return content, err
 }

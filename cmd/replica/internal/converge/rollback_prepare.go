@@ -18,9 +18,10 @@ import (
 
 // prepareRollback returns a rollback to an earlier content of a route. It resolves the content's references against the
 // current objects, and waits for its backends to be compiled. Unless force is set, it refuses a content that has a
-// problem which the served version does not have. access identifies the AccessPolicies that apply to the content now.
+// problem which the served version does not have. accessHash is the hash of the AccessPolicies that apply to the
+// earlier content now.
 func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
-	access string, force bool) (back store.Rollback, err error) {
+	accessHash string, force bool) (back store.Rollback, err error) {
 	content, known := v.Shards.Resolve(key, earlier)
 	if !known {
 		if err := checkCrossNamespaceRefs(key.Namespace, &content, now.served()); err != nil {
@@ -34,14 +35,15 @@ func (v *Versions) prepareRollback(ctx context.Context, key record.Key, now rout
 			return back, err
 		}
 	}
-	if err = v.compileBackends(ctx, c, known); err == nil && !force {
+	if err = v.prepareAndAwaitBackends(ctx, c, known); err == nil && !force {
 		err = v.checkNoNewProblems(key, &content, now.served())
 	}
 	if err != nil {
-		v.dropPreparation(context.WithoutCancel(ctx), key)
+		v.dropPreparedRollback(context.WithoutCancel(ctx), key)
 	}
-	// Only the shard's owner reads the policies' Secrets, so fail closed until it has compiled the route.
-	if access != "" && record.AccessIn(content.Payload) != access {
+	// The content was compiled with other AccessPolicies than those that apply now. Only the replica that owns the
+	// route's shard reads the policies' Secrets, so deny all requests until that replica has recompiled the route.
+	if accessHash != "" && record.AccessIn(content.Payload) != accessHash {
 		back.Content = translate.Closed(key, content)
 	}
 	return back, err
@@ -56,12 +58,12 @@ func (v *Versions) placeholderPayload(key record.Key) ([]byte, error) {
 	return record.Marshal(record.Route{Object: record.Object{Kind: kind, Namespace: namespace, Name: name}})
 }
 
-// compileBackends waits until the records that a prepared rollback refers to are compiled. The records of Services that
-// no route currently uses are missing at first. read means that the cluster is being read, so the missing records will
-// appear.
-func (v *Versions) compileBackends(ctx context.Context, c store.RollbackCommand, read bool) error {
+// prepareAndAwaitBackends proposes the command that prepares a rollback, and repeats it until all records that the
+// rollback refers to exist. The records of Services that no route currently uses are missing at first. If clusterIsRead
+// is set, the missing records are expected to appear, so it waits longer.
+func (v *Versions) prepareAndAwaitBackends(ctx context.Context, c store.RollbackCommand, clusterIsRead bool) error {
 	longest := 3 * time.Second
-	if read {
+	if clusterIsRead {
 		longest = rollbackTimeout / 2
 	}
 	for began := time.Now(); ; {
@@ -73,7 +75,7 @@ func (v *Versions) compileBackends(ctx context.Context, c store.RollbackCommand,
 		case err != nil || res.Code == "":
 			return err
 		case res.Code != store.CodeMissing:
-			return RefusedError{errChanged}
+			return RefusedError{errRouteChanged}
 		case time.Since(began) > longest:
 			return refusef("that version needs the %s, which has not been compiled: its cluster cannot be read, or its "+
 				"Service has no EndpointSlice. What is served has not changed", res.Message)
@@ -125,8 +127,9 @@ func (v *Versions) hasNoEndpoints(k record.Key) bool {
 	})
 }
 
-// checkCrossNamespaceRefs replaces the ReferenceGrant check for a cluster that is not being read. It returns an error
-// if the earlier version uses an object in another namespace that the served version does not use.
+// checkCrossNamespaceRefs is used instead of checking ReferenceGrants when these are unknown, because the cluster is
+// not being read. It returns an error if the earlier version uses an object in another namespace, and the served
+// version does not use that object.
 func checkCrossNamespaceRefs(namespace string, earlier, served *store.Content) error {
 	for _, ref := range earlier.Refs {
 		if ref.Namespace != namespace && (served == nil || !slices.Contains(served.Refs, ref)) {

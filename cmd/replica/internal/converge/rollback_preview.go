@@ -9,16 +9,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns the response that RollBack would give, without changing the served configuration. It compiles the
-// earlier version's backends and then drops them, because only the backends show whether requests would fail.
+// Preview returns the response that RollBack would give, without changing the served configuration. It does have the
+// earlier version's backends compiled temporarily, because it cannot tell otherwise whether requests would fail.
 func (v *Versions) Preview(ctx context.Context, q api.RollbackRequest, committed uint64) (api.RollbackAnswer, error) {
 	dry := *v
 	dry.dryRun = true
 	return dry.RollBack(ctx, q, committed)
 }
 
-// completePreview adds the differences and problems to the response of a dry run. next is the content that the route
-// would have afterwards, or nil if it would have none.
+// completePreview adds the differences and problems to the response of a dry run, and drops the prepared rollback. The
+// argument next is the content that the route would have afterwards, or nil if it would have none.
 func (v *Versions) completePreview(ctx context.Context, key record.Key, next *store.Content,
 	answer api.RollbackAnswer) (api.RollbackAnswer, error) {
 	rec, err := v.Store.Get(key)
@@ -27,7 +27,7 @@ func (v *Versions) completePreview(ctx context.Context, key record.Key, next *st
 	}
 	answer.Problems = v.problemsOf(key, next)
 	if rec != nil && rec.Prepared != nil {
-		v.dropPreparation(context.WithoutCancel(ctx), key)
+		v.dropPreparedRollback(context.WithoutCancel(ctx), key)
 	}
 	return answer, err
 }

@@ -122,8 +122,8 @@ func TestAmendingKeepsTheTermsOfReleases(t *testing.T) {
 		served + "in place of the deleted route until the route changes (INC-311)": {nil, 0, "INC-311"},
 	} {
 		back := &store.Rollback{Reason: sentence, Until: c.until, Replaces: objectVersion(c.newest)}
-		got := detailsOf(routeVersions{c.newest, back}, api.RollbackRequest{}, "")
-		if got.version != "the version before index 53" || got.reason != c.note || got.String() != sentence {
+		got := requestedRollbackDetails(routeVersions{c.newest, back}, api.RollbackRequest{}, "")
+		if got.versionDescription != "the version before index 53" || got.reason != c.note || got.String() != sentence {
 			t.Errorf("%q became %#v, which reads %q", sentence, got, got)
 		}
 	}

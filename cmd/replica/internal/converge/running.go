@@ -6,9 +6,9 @@ import (
 	"math"
 )
 
-// RunningIndex returns the index up to which all proxies of a fleet run every change, and whether any proxy is
-// connected. Unlike Converged, it does not trust past ACKs: the index is 0 if any proxy is disconnected or rejects a
-// resource.
+// RunningIndex returns the log index up to which all proxies of a fleet have applied every change, and whether any
+// proxy is connected. The index is 0 if any proxy is disconnected or rejects a resource. Converged, in contrast, still
+// counts the ACKs of a proxy that has since disconnected.
 func (p *Progress) RunningIndex(fleet string) (index uint64, anyConnected bool) {
 	state, _ := p.Store.Fleet(fleet)
 	index, anyConnected = p.Acks.runningIndex(fleet, countedProxies(state))

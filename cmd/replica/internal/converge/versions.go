@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Versions decides when proxies run an older version of a record. A pin keeps the last good version of a record that
-// proxies reject. A rollback serves an earlier version at an operator's request. Only members of the group have a
-// Versions.
+// Versions decides when proxies run an older version of a record, which happens in two ways. A pin makes a fleet keep
+// the last good version of a record whose newest version its proxies reject. A rollback serves an earlier version of a
+// route at an operator's request. Edge replicas have no Versions.
 type Versions struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
@@ -37,10 +37,11 @@ type Resolver interface {
 	Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content
 }
 
-// Maintain pins records that proxies reject, and removes the pins of content that has changed. If proxies also reject
-// the fallback form of a pinned record, that form is pinned next. Maintain also ends rollbacks. It runs on the leader.
+// Maintain runs on the leader until ctx is done. It pins the records that proxies reject, so that a fallback is served,
+// and removes a pin once its record has changed. If proxies reject the fallback too, it adds a pin for that, so that
+// the next fallback is served. Maintain also ends expired and outdated rollbacks.
 func (v *Versions) Maintain(ctx context.Context) {
-	var prepared map[store.Key]time.Time // see endRollbacks
+	var prepared map[store.Key]time.Time // when each prepared rollback was first seen
 	for {
 		select {
 		case <-ctx.Done():
@@ -49,14 +50,15 @@ func (v *Versions) Maintain(ctx context.Context) {
 		case <-loop.After(time.Second): // Retry failed proposals, and check for stale pins.
 		}
 		v.removeStalePins(ctx)
-		contain.Do(v.Log, "ending rollbacks", func() { prepared = v.endRollbacks(ctx, prepared) })
+		contain.Do(v.Log, "ending rollbacks", func() { prepared = v.endObsoleteRollbacks(ctx, prepared) })
 		for _, pin := range v.Acks.pinsForRejections() {
 			contain.Do(v.Log, "pinning "+pin.Key.String(), func() { v.handleRejection(ctx, pin) })
 		}
 	}
 }
 
-// handleRejection ends the rollback that proxies have rejected, or else pins the rejected record.
+// handleRejection reacts to proxies rejecting a record. If they reject the version that a rollback serves, it ends the
+// rollback. Otherwise it pins the record.
 func (v *Versions) handleRejection(ctx context.Context, pin store.Pin) {
 	if !v.endRejectedRollback(ctx, pin) && v.canPin(pin) {
 		v.Log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",

@@ -157,7 +157,7 @@ func (w *world) commit() {
 		}
 	}
 	w.committed.Propose(ops...)
-	w.versions.endRollbacks(w.Context(), nil)
+	w.versions.endObsoleteRollbacks(w.Context(), nil)
 	w.must(nil, w.versions.Pipeline.Await(w.Context(), w.DB.Applied()))
 }
 

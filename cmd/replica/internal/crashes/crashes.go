@@ -1,6 +1,6 @@
-// Package crashes records Envoy crashes in the history and as Kubernetes events, with the changes that preceded them.
-// It runs on the leader. Proxies repeat their crashes in every report, so a new leader needs no state from its
-// predecessor.
+// Package crashes records Envoy crashes in the history and as Kubernetes events, with the configuration changes that
+// preceded them. It runs on the leader. Every report of a proxy lists its recent crashes again, so a new leader needs
+// no state from its predecessor.
 package crashes
 
 import (
@@ -27,8 +27,8 @@ import (
 const Operation = "crash"
 
 const (
-	// maxCrashAge is the age beyond which a crash is not recorded. By then, the history may have dropped the entry that
-	// shows that the crash is already recorded.
+	// maxCrashAge is the age beyond which a crash is not recorded. An older crash might be recorded twice, because the
+	// history may have dropped its first entry by then.
 	maxCrashAge = time.Hour
 	// Crash entries are rate limited per fleet, so that a crash loop cannot push other changes out of the history. Each
 	// entry includes the pod's restart count, so skipped crashes remain visible.
@@ -39,7 +39,7 @@ const (
 type Config struct {
 	Store   *store.Store
 	Propose func(context.Context, store.Command) (store.Result, error)
-	// Dependents returns the record keys of a Gateway, of its ListenerSets and routes, and of policies.
+	// Dependents returns the record keys of a Gateway, and of the ListenerSets, routes and policies that may affect it.
 	Dependents func(gateway record.Key) []record.Key
 	// Notify sends an event about a Gateway.
 	Notify func(gateway record.Key, reason, text string)
@@ -82,7 +82,7 @@ func (r *Recorder) Run(ctx context.Context, c Config) {
 	t := &leaderTerm{Config: c, seen: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}}
 	for {
 		reports := r.takePending()
-		if err := t.record(ctx, reports); err != nil && ctx.Err() == nil {
+		if err := t.recordNewCrashes(ctx, reports); err != nil && ctx.Err() == nil {
 			c.Log.Warn("a crash of Envoy is not in the history yet, retrying", "err", err)
 			for _, p := range reports {
 				r.requeue(p)
@@ -121,8 +121,8 @@ type crash struct {
 	ordinal int // position among the pod's crashes, starting at 1
 }
 
-// id returns the ID of the crash's history entry. The proxy chooses only the last part of the ID, so it cannot hide
-// another proxy's crash.
+// id returns the ID of the crash's history entry. The ID begins with the fleet and the proxy's name, and the proxy
+// chooses only the last part. A proxy therefore cannot suppress another proxy's crash by reporting the same ID.
 func (c crash) id() string { return strings.Join([]string{c.report.Fleet, c.report.Proxy, c.ID}, " ") }
 
 // unseenCrashes returns the crashes that were not handled yet, oldest first.
@@ -139,14 +139,14 @@ func (t *leaderTerm) unseenCrashes(reports []xds.Report) (out []crash) {
 	return out
 }
 
-func (t *leaderTerm) record(ctx context.Context, reports []xds.Report) error {
+func (t *leaderTerm) recordNewCrashes(ctx context.Context, reports []xds.Report) error {
 	all := t.unseenCrashes(reports)
 	if len(all) == 0 {
 		return nil
 	}
 	maps.DeleteFunc(t.seen, func(_ string, at time.Time) bool { return time.Since(at) > maxCrashAge })
 	maps.DeleteFunc(t.limiters, func(_ string, l *rate.Limiter) bool { return l.Tokens() >= recordBurst })
-	past, err := readRecentHistory(t.Store, all[0].Time.Add(-lookback))
+	past, err := readRecentHistory(t.Store, all[0].Time.Add(-changeLookback))
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (t *leaderTerm) allowEntry(fleet string) bool {
 	return t.limiters[fleet].Allow()
 }
 
-// publish writes a crash to the history, to the log and to an event.
+// publish records a crash in the history and in the process log, and sends a Kubernetes event about its Gateway.
 func (t *leaderTerm) publish(ctx context.Context, c crash, past recentHistory) error {
 	cluster, namespace, name := record.SplitName(c.report.Fleet)
 	gateway := record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}

@@ -49,7 +49,7 @@ func TestEachCrashIsRecordedOnceAndNoFleetFloodsTheHistory(t *testing.T) {
 		{second, []xds.Report{reportOf("a", 3), reportOf("b", 1)}, 4},
 		{second, []xds.Report{reportOf("a", 100), reportOf("b", 100)}, 3 + recordBurst},
 	} {
-		if err := step.leader.record(t.Context(), step.reports); err != nil {
+		if err := step.leader.recordNewCrashes(t.Context(), step.reports); err != nil {
 			t.Fatal(err)
 		}
 		if past, err := readRecentHistory(db.DB, time.Time{}); err != nil || len(past.recordedIDs) != step.want ||

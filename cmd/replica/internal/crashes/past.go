@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	lookback        = 10 * time.Minute // how long before a crash a change is still listed
-	maxNamedChanges = 5                // how many changes are listed
+	changeLookback  = 10 * time.Minute // a crash entry lists the changes made up to this long before the crash
+	maxNamedChanges = 5                // how many of these changes a crash entry names
 )
 
 // recentHistory is the newest part of the history.
@@ -26,7 +26,7 @@ type recentHistory struct {
 func readRecentHistory(db *store.Store, since time.Time) (recentHistory, error) {
 	out := recentHistory{recordedIDs: map[string]bool{}}
 	err := db.History(func(p store.Past, _ *store.Content) bool {
-		if p.Action != nil { // An action's time can be older than its position in the log, so it does not end the scan.
+		if p.Action != nil { // Never stop at an action: it may have entered the log long after its timestamp.
 			out.recordedIDs[p.Action.ID] = true
 			return true
 		}
@@ -45,7 +45,7 @@ func (p recentHistory) describeChangesBefore(t time.Time, dependents []record.Ke
 	for _, c := range p.changes {
 		age := t.Sub(time.Unix(c.Time, 0))
 		switch {
-		case age < 0 || age > lookback || !concerns(c):
+		case age < 0 || age > changeLookback || !concerns(c):
 		case len(found) == maxNamedChanges:
 			more++
 		default:
@@ -54,7 +54,7 @@ func (p recentHistory) describeChangesBefore(t time.Time, dependents []record.Ke
 		}
 	}
 	if len(found) == 0 {
-		return fmt.Sprintf("nothing of its Gateway changed in the %.0f minutes before", lookback.Minutes())
+		return fmt.Sprintf("nothing of its Gateway changed in the %.0f minutes before", changeLookback.Minutes())
 	}
 	if more > 0 {
 		found = append(found, fmt.Sprintf("and %d more", more))
@@ -62,8 +62,9 @@ func (p recentHistory) describeChangesBefore(t time.Time, dependents []record.Ke
 	return "changed just before: " + strings.Join(found, ", ")
 }
 
-// relevanceFilter returns a function that reports whether a change is relevant to a Gateway. Relevant objects are the
-// Gateway, its ListenerSets and routes, and the objects in their namespaces that are of other kinds or were deleted.
+// relevanceFilter returns a function that reports whether a change is relevant to a Gateway. Changes to the Gateway and
+// to its ListenerSets and routes are relevant. So are two kinds of change in the namespaces of these objects: any
+// deletion, and any change to an object that is not a Gateway, ListenerSet or route.
 func relevanceFilter(dependents []record.Key) func(store.Past) bool {
 	attachable := []record.Kind{record.KindGateway, record.KindListenerSet, record.KindRoute}
 	attached, namespaces := map[record.Key]bool{}, map[[2]string]bool{}

@@ -9,25 +9,26 @@ import (
 
 // backlog holds the hostnames whose DNSEndpoint objects differ from the desired state.
 type backlog struct {
-	pending   map[*host]bool
-	failed    map[*host]error     // pending hostnames whose last write failed
-	unread    map[*host]bool      // hostnames whose objects external-dns has not read yet
-	heldUntil map[*host]time.Time // the earliest time at which each delayed hostname may be written
-	// queues holds one queue for new hostnames, and one for existing hostnames. The queues alternate, so that a drain
-	// and new routes do not block each other. They may contain hostnames that are delayed, or no longer pending.
+	pending             map[*host]bool
+	failed              map[*host]error     // pending hostnames whose last write failed
+	unreadByExternalDNS map[*host]bool      // hostnames whose objects external-dns has not read yet
+	delayedUntil        map[*host]time.Time // the earliest time at which each delayed hostname may be written
+	// queues holds the hostnames without a DNSEndpoint at index 0, and those with one at index 1. takeDue alternates
+	// between the two, so that the updates for a cluster drain and the hostnames of new routes do not block each other.
+	// A queue may contain hostnames that are delayed, or no longer pending.
 	queues [2][]*host
 	queued map[*host]bool // the hostnames that are in queues
 }
 
 func newBacklog() backlog {
-	return backlog{pending: map[*host]bool{}, failed: map[*host]error{}, unread: map[*host]bool{},
-		heldUntil: map[*host]time.Time{}, queued: map[*host]bool{}}
+	return backlog{pending: map[*host]bool{}, failed: map[*host]error{}, unreadByExternalDNS: map[*host]bool{},
+		delayedUntil: map[*host]time.Time{}, queued: map[*host]bool{}}
 }
 
 func (b *backlog) setPending(h *host, pending bool) {
-	delete(b.unread, h)
+	delete(b.unreadByExternalDNS, h)
 	if h.object != nil && !h.object.Read {
-		b.unread[h] = true
+		b.unreadByExternalDNS[h] = true
 	}
 	if !pending {
 		delete(b.pending, h)
@@ -49,17 +50,17 @@ func (b *backlog) enqueue(h *host) {
 	*lane, b.queued[h] = append(*lane, h), true
 }
 
-// delayWrite postpones the next write of a hostname. It never extends a delay, so that constant changes cannot block a
-// drain.
+// delayWrite postpones the next write of a hostname's DNSEndpoint. It never extends an existing delay. Otherwise a
+// hostname that changes constantly would never be written, and a drained cluster would stay in its records.
 func (b *backlog) delayWrite(h *host, until time.Time) {
-	if _, held := b.heldUntil[h]; !held {
-		b.heldUntil[h] = until
+	if _, held := b.delayedUntil[h]; !held {
+		b.delayedUntil[h] = until
 	}
 }
 
-// takeDue removes and returns at most n hostnames that are due.
+// takeDue dequeues and returns at most n hostnames that need a write and are not delayed.
 func (b *backlog) takeDue(n int, now time.Time) (out []*host) {
-	maps.DeleteFunc(b.heldUntil, func(h *host, until time.Time) bool {
+	maps.DeleteFunc(b.delayedUntil, func(h *host, until time.Time) bool {
 		if now.Before(until) {
 			return false
 		}
@@ -74,7 +75,7 @@ func (b *backlog) takeDue(n int, now time.Time) (out []*host) {
 		h := (*lane)[0]
 		*lane = (*lane)[1:]
 		delete(b.queued, h)
-		if _, held := b.heldUntil[h]; b.pending[h] && !held {
+		if _, held := b.delayedUntil[h]; b.pending[h] && !held {
 			out = append(out, h)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A verdict says whether a Gateway's addresses are published for a hostname, and if not, why. It never names another
-// cluster, because users of each member cluster can read it.
+// A verdict says whether a Gateway's addresses are published for a hostname, and if not, why. It appears in route
+// statuses, which the users of the Gateway's member cluster can read, so it never names another cluster.
 type verdict struct{ reason, message string }
 
 var (
@@ -33,19 +33,20 @@ var (
 		"the Gateway has no address that may be published: give it a load balancer"}
 	verdictLabelTooLong = verdict{"InvalidHostname",
 		"a label has more than the 63 characters that DNS allows: shorten it"}
-	verdictNoDomain = verdict{"NotConfigured", "the leader's --dns-domains lacks its domain, so its records " +
+	verdictDomainNotConfigured = verdict{"NotConfigured", "the leader's --dns-domains lacks its domain, so its records " +
 		"are left as they are: ask the operator of Fleetgate to add it"}
 )
 
-// verdictNotAllowed returns the verdict for a cluster that may not publish a hostname. The message names the cluster,
-// because its name in Fleetgate may differ from its kubeconfig context.
+// verdictNotAllowed returns the verdict for a member cluster that may not publish a hostname. The message includes
+// Fleetgate's name for the cluster, because the user may know the cluster under another name, such as its kubeconfig
+// context.
 func verdictNotAllowed(cluster string) verdict {
 	return verdict{"NotAllowed", "the member cluster " + cluster + " may not publish it, or a domain that it covers: " +
 		"use another hostname, or ask the operator of Fleetgate to change --dns-domains"}
 }
 
-// harmlessVerdicts lists the verdicts that need no action, in order of increasing severity. For a route with several
-// hostnames, the most severe verdict is reported.
+// harmlessVerdicts lists the verdicts that need no action by the user, in order of increasing severity. All other
+// verdicts are more severe. For a route with several hostnames, the most severe verdict is reported.
 var harmlessVerdicts = []verdict{verdictPublished, verdictStandby, verdictDrained, verdictNotWritten,
 	verdictNotReady, verdictUndecided}
 
@@ -71,8 +72,8 @@ func (v verdict) status() metav1.ConditionStatus {
 func (s *Settings) checkHostname(cluster, hostname string) verdict {
 	switch {
 	case s.domainOf(hostname) == "":
-		return verdictNoDomain
-	case !s.allows(cluster, hostname):
+		return verdictDomainNotConfigured
+	case !s.mayPublish(cluster, hostname):
 		return verdictNotAllowed(cluster)
 	case hasLongLabel(hostname):
 		return verdictLabelTooLong
@@ -86,8 +87,8 @@ func verdictOf(c candidate, routes routeSummary, chosen bool) verdict {
 		return verdictPublished
 	case chosen:
 		return verdictNotWritten
-	case routes.blocker != verdict{}:
-		return routes.blocker
+	case routes.blockingVerdict != verdict{}:
+		return routes.blockingVerdict
 	case !routes.healthy:
 		return verdictNotServed
 	case c.drained:

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// A candidate is a Gateway that is allowed to publish a hostname. The Gateway has a route for the hostname, or is
-// already in the hostname's DNS records.
+// A candidate is a Gateway whose cluster is allowed to publish a hostname. Either the Gateway has a route for the
+// hostname, or its addresses are already in the hostname's DNS records.
 type candidate struct {
 	fleet     string
 	addresses []string // the Gateway's current usable addresses
@@ -30,8 +30,9 @@ const (
 	rankUnusable
 )
 
-// eligibleAddresses returns the candidate's addresses of one record type that could be published, and the candidate's
-// rank. A new address requires a ready Gateway, but an address that is already published does not.
+// eligibleAddresses returns the candidate's addresses of one DNS record type that could be published, and the
+// candidate's rank. An address that is already published is eligible even if the Gateway is not ready; a new one is
+// not.
 func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 	isPublished := func(a string) bool { return slices.Contains(c.published, a) }
 	addresses := slices.DeleteFunc(slices.Clone(c.addresses), func(a string) bool {
@@ -51,7 +52,8 @@ func (c candidate) eligibleAddresses(kind string) ([]string, rank) {
 }
 
 // decideAddresses returns the addresses that a hostname should have, by fleet. The candidates must be sorted by fleet.
-// Running it again with its result as the published addresses gives the same result, so a new leader changes nothing.
+// The decision is stable: once its result is published, the same candidates give the same result. A new leader
+// therefore changes no DNS record.
 func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	out, rank4 := bestAddresses(all, typeA)
 	v6, rank6 := bestAddresses(all, typeAAAA)
@@ -73,9 +75,9 @@ func decideAddresses(all []candidate, weighted bool) map[string][]string {
 	return out
 }
 
-// bestAddresses returns the best-ranked addresses of one record type, and their rank. A drained Gateway with a
-// connected Envoy stays published until an active Gateway has one too, because a cluster without connected Envoys may
-// be gone.
+// bestAddresses returns the addresses of one DNS record type of the best-ranked candidates, by fleet, and their rank.
+// It also keeps a published, drained Gateway that has a connected Envoy, as long as no active Gateway has one: without
+// connected Envoys, the active Gateways' clusters may no longer exist.
 func bestAddresses(all []candidate, kind string) (map[string][]string, rank) {
 	best, canDrain := rankUnusable, false
 	for _, c := range all {
@@ -92,8 +94,8 @@ func bestAddresses(all []candidate, kind string) (map[string][]string, rank) {
 	return out, best
 }
 
-// limitCNAMEs reduces the load balancer names to the number that CNAME records can hold: one per fleet if records are
-// weighted, and otherwise one in total. It prefers a fleet that is already published.
+// limitCNAMEs drops the load balancer hostnames that do not fit into CNAME records. It keeps one per fleet if records
+// are weighted. Otherwise it keeps one in total, preferably that of a fleet that is already published.
 func limitCNAMEs(all []candidate, names map[string][]string, weighted bool) map[string][]string {
 	out, first, settled := map[string][]string{}, "", false
 	for _, c := range all {

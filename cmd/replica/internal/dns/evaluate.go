@@ -12,9 +12,9 @@ import (
 
 // routeSummary summarizes the routes that one Gateway has for a hostname.
 type routeSummary struct {
-	hasRoute, served, healthy bool // Each flag is true if it is true for at least one route.
-	requiredIndex             uint64
-	blocker                   verdict
+	hasRoute, served, healthy bool // Each flag is true if it holds for at least one of the routes.
+	requiredLogIndex          uint64
+	blockingVerdict           verdict
 }
 
 // routeSummaries returns a summary for each fleet that has a route for the hostname or is in its DNS records.
@@ -27,9 +27,9 @@ func (h *host) routeSummaries() map[string]routeSummary {
 		for _, l := range u.listeners {
 			c := out[l.Fleet]
 			c.hasRoute, c.served, c.healthy = true, c.served || l.Served, c.healthy || !l.Broken
-			c.requiredIndex = max(c.requiredIndex, u.requiredIndex)
-			if l.Message > c.blocker.message { // The choice must not depend on the order of the map.
-				c.blocker = verdict{l.Reason, l.Message}
+			c.requiredLogIndex = max(c.requiredLogIndex, u.requiredIndex)
+			if l.Message > c.blockingVerdict.message { // Keep the greatest message, so that map order does not matter.
+				c.blockingVerdict = verdict{l.Reason, l.Message}
 			}
 			out[l.Fleet] = c
 		}
@@ -37,8 +37,8 @@ func (h *host) routeSummaries() map[string]routeSummary {
 	return out
 }
 
-// candidate describes a Gateway for decideAddresses. If the Gateway's routes or addresses are unknown, it assumes that
-// the published addresses are still right.
+// candidate converts a Gateway to the input of decideAddresses. If the Gateway's routes or addresses are unknown, it
+// assumes that the published addresses are still right.
 func (h *host) candidate(fleet string, g *gateway, c routeSummary) candidate {
 	out := candidate{fleet: fleet, published: h.published[fleet], hasRoute: c.hasRoute || !g.routesComplete,
 		hasEnvoy: g.hasEnvoy, down: g.down || g.routesComplete && !c.served, drained: g.drainedPercent == 100}
@@ -47,22 +47,22 @@ func (h *host) candidate(fleet string, g *gateway, c routeSummary) candidate {
 		return out
 	}
 	out.addresses = slices.DeleteFunc(slices.Clone(g.addresses), func(a string) bool { return a == h.name })
-	out.ready = !out.down && c.healthy && c.blocker == verdict{} && g.runningIndex >= c.requiredIndex
+	out.ready = !out.down && c.healthy && c.blockingVerdict == verdict{} && g.runningIndex >= c.requiredLogIndex
 	return out
 }
 
 // candidates returns the Gateways that are allowed to publish a hostname, sorted by fleet.
 func (t *table) candidates(h *host, summaries map[string]routeSummary) (all []candidate) {
 	for _, fleet := range slices.Sorted(maps.Keys(summaries)) {
-		if t.allows(clusterOf(fleet), h.name) {
+		if t.mayPublish(clusterOf(fleet), h.name) {
 			all = append(all, h.candidate(fleet, t.gateways[fleet], summaries[fleet]))
 		}
 	}
 	return all
 }
 
-// evaluate computes the desired DNSEndpoint of a hostname, and queues a write if the actual DNSEndpoint differs.
-func (t *table) evaluate(h *host) {
+// evaluateHost computes the desired DNSEndpoint of a hostname, and queues a write if the actual DNSEndpoint differs.
+func (t *table) evaluateHost(h *host) {
 	t.decisions++
 	summaries := h.routeSummaries()
 	t.linkGateways(h, summaries)
@@ -70,14 +70,14 @@ func (t *table) evaluate(h *host) {
 	chosen := decideAddresses(all, t.weighted)
 	switch {
 	case len(chosen) > 0:
-		h.want = t.render(h.name, chosen, func(fleet string) int { return t.gateways[fleet].drainedPercent })
+		h.want = t.renderDNSEndpoint(h.name, chosen, func(fleet string) int { return t.gateways[fleet].drainedPercent })
 	case len(h.published) == 0 && len(h.routes) > 0:
-		h.want = h.object // Keep a DNSEndpoint that has lost its annotation until there is an address to publish.
+		h.want = h.object // Keep an existing DNSEndpoint with unknown Gateways until there is an address to publish.
 	default:
 		h.want = nil
 	}
 	h.updateRecentFleets(chosen)
-	differs := !sameObject(h.want, h.object)
+	differs := !sameDNSEndpoint(h.want, h.object)
 	if !differs {
 		h.published = chosen
 	}
@@ -90,7 +90,8 @@ func (t *table) evaluate(h *host) {
 	}
 }
 
-// updateRecentFleets updates h.recentFleets with the fleets in the current DNSEndpoint and in the next write.
+// updateRecentFleets adds to h.recentFleets the fleets in the current DNSEndpoint and the fleets chosen for the next
+// write. If external-dns has read the current DNSEndpoint, it first drops the fleets of earlier versions.
 func (h *host) updateRecentFleets(chosen map[string][]string) {
 	switch {
 	case h.object != nil && h.object.Read:
@@ -102,7 +103,8 @@ func (h *host) updateRecentFleets(chosen map[string][]string) {
 		return
 	}
 	h.recentFleets = slices.AppendSeq(h.recentFleets, maps.Keys(chosen))
-	// A write whose response was lost may have been applied after external-dns read the previous version.
+	// Add the current DNSEndpoint's fleets in any case. It may come from a write whose response was lost, and which
+	// took effect after external-dns read the previous version.
 	if h.object != nil {
 		h.recentFleets = slices.AppendSeq(h.recentFleets, maps.Keys(h.object.Gateways))
 	}
@@ -110,7 +112,8 @@ func (h *host) updateRecentFleets(chosen map[string][]string) {
 	h.recentFleets = slices.Compact(h.recentFleets)
 }
 
-// linkGateways links a hostname to the Gateways that it depends on, and removes its old links.
+// linkGateways sets h.gateways to the Gateways in summaries, and registers h with those Gateways only, so that a change
+// of one of them causes h to be evaluated again.
 func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 	for _, g := range h.gateways {
 		delete(g.hosts, h)
@@ -120,8 +123,8 @@ func (t *table) linkGateways(h *host, summaries map[string]routeSummary) {
 	for fleet, c := range summaries {
 		g := t.gateway(fleet)
 		g.hosts[h], h.gateways = true, append(h.gateways, g)
-		if c.requiredIndex > g.runningIndex {
-			g.awaitedIndexes[h] = c.requiredIndex
+		if c.requiredLogIndex > g.runningIndex {
+			g.awaitedIndexes[h] = c.requiredLogIndex
 		}
 	}
 }
@@ -152,7 +155,7 @@ func (t *table) updateVerdicts(h *host, all []candidate, summaries map[string]ro
 	}
 }
 
-func sameObject(a, b *endpoint.Object) bool {
+func sameDNSEndpoint(a, b *endpoint.Object) bool {
 	if a == nil || b == nil {
 		return a == b
 	}

@@ -171,7 +171,7 @@ func (h *history) checkAtRest() {
 	if before := h.stored[endpoint.Name(www)]; before != nil {
 		h.store(www, []*endpoint.Object{nil, {}}[h.random.IntN(2)])
 		h.run(roundInterval)
-		if after := h.stored[endpoint.Name(www)]; !sameObject(before, after) {
+		if after := h.stored[endpoint.Name(www)]; !sameDNSEndpoint(before, after) {
 			h.t.Fatalf("after an edit, %+v became %+v", before, after)
 		}
 	}

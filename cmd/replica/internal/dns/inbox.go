@@ -10,27 +10,27 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// changes holds the records and DNSEndpoints that have changed since the last round.
+// changes holds the store records and the DNSEndpoints that have changed since the Publisher's last round of writes.
 type changes struct {
-	records map[record.Key]bool
-	objects map[string]*endpoint.Object
-	listed  bool // listed means that objects is a complete list of the DNSEndpoints.
+	records    map[record.Key]bool
+	objects    map[string]*endpoint.Object
+	isFullList bool // listed means that objects is a complete list of the DNSEndpoints.
 }
 
-// inbox collects changes between rounds. It calls no other code while it holds its lock, so the pipeline may use it in
-// the middle of a step.
+// inbox collects changes between two rounds of the Publisher. It calls no other code while it holds its lock, so the
+// serving pipeline can add changes in the middle of its own work without a deadlock.
 type inbox struct {
-	mu       sync.Mutex
-	changes                  // The maps are nil unless this replica leads.
-	clusters map[string]bool // every cluster that has had a record since this process started
-	err      error           // why the DNSEndpoints cannot be read
+	mu           sync.Mutex
+	changes                      // The maps are nil unless this replica leads.
+	seenClusters map[string]bool // every cluster that has had a record since this process started
+	readErr      error           // why the DNSEndpoints cannot be read
 }
 
 func (in *inbox) addRecords(keys []record.Key) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	for _, k := range keys {
-		in.clusters[k.Cluster] = true
+		in.seenClusters[k.Cluster] = true
 		if in.records != nil {
 			in.records[k] = true
 		}
@@ -41,7 +41,7 @@ func (in *inbox) addObjects(objects map[string]*endpoint.Object, all bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if all {
-		in.listed = true
+		in.isFullList = true
 		clear(in.objects)
 	}
 	maps.Copy(in.objects, objects)
@@ -50,20 +50,20 @@ func (in *inbox) addObjects(objects map[string]*endpoint.Object, all bool) {
 func (in *inbox) setReadError(err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.err = err
+	in.readErr = err
 }
 
 func (in *inbox) readError() error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.err
+	return in.readErr
 }
 
 // wasMember reports whether this process has ever seen a record of the cluster.
 func (in *inbox) wasMember(cluster string) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.clusters[cluster]
+	return in.seenClusters[cluster]
 }
 
 // takeChanges returns the collected changes, and starts a new collection.
@@ -75,9 +75,9 @@ func (in *inbox) takeChanges() changes {
 	return out
 }
 
-// close stops collecting.
+// close discards the collected changes and the read error. No changes are collected until the next takeChanges.
 func (in *inbox) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.changes, in.err = changes{}, nil
+	in.changes, in.readErr = changes{}, nil
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// The replica that writes a member cluster's statuses keeps a copy of the leader's verdicts about that cluster's
-// Gateways.
+// Only the leader decides whether a hostname is published, but another replica may write a member cluster's statuses.
+// That replica keeps a mirror: a copy of the leader's verdicts about the cluster's Gateways.
 
 // A Verdict says whether a hostname is published with the addresses of a Gateway. An empty Reason means that the
 // verdict was removed.

@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// Summary describes all hostnames after the last round.
+// Summary counts the hostnames and DNSEndpoints after the Publisher's last round of writes.
 type Summary struct {
 	Hostnames int
 	Waiting   int    // Waiting counts the DNSEndpoints that are still to be written.
@@ -30,7 +30,7 @@ func (p *Publisher) Problems() []shard.Problem {
 	case s == nil:
 	case s.Problem != "":
 		return []shard.Problem{{Object: "DNS", Message: s.Problem}}
-	case s.Unread > 0 && p.readsStalled.Load():
+	case s.Unread > 0 && p.externalDNSStalled.Load():
 		return []shard.Problem{{Object: "DNS", Message: "external-dns has not read the changed DNSEndpoints for " +
 			"minutes: check that it runs with --source=crd, and may update their status"}}
 	}
@@ -44,15 +44,15 @@ func (p *Publisher) storeSummary(s Summary) {
 }
 
 func (t *table) summarize() Summary {
-	return Summary{Hostnames: len(t.hosts), Waiting: len(t.pending), Unread: len(t.unread), Writes: t.writes,
+	return Summary{Hostnames: len(t.hosts), Waiting: len(t.pending), Unread: len(t.unreadByExternalDNS), Writes: t.writes,
 		Problem: t.problem()}
 }
 
-func describeFailure(err error) string { return "records stay as they are: " + err.Error() }
+func describeDNSFailure(err error) string { return "records stay as they are: " + err.Error() }
 
 func (t *table) problem() string {
 	if err := t.inbox.readError(); err != nil {
-		return describeFailure(err)
+		return describeDNSFailure(err)
 	}
 	var first *host
 	for h := range t.failed {
@@ -61,7 +61,7 @@ func (t *table) problem() string {
 		}
 	}
 	if first != nil {
-		return describeFailure(fmt.Errorf("writing the DNSEndpoint of %s: %w", first.name, t.failed[first]))
+		return describeDNSFailure(fmt.Errorf("writing the DNSEndpoint of %s: %w", first.name, t.failed[first]))
 	}
 	var unknown []string
 	for fleet, g := range t.gateways {
@@ -77,17 +77,17 @@ func (t *table) problem() string {
 		strings.Join(slices.Compact(unknown), ", ") + "): add them again, or take them out of --dns-domains"
 }
 
-// Progress says how far the DNS records reflect the start or the end of a cluster's drain. The numbers count the
-// cluster's hostnames.
+// Progress says how far the DNS records reflect the start or the end of a cluster's drain. The counts cover only the
+// hostnames of that cluster.
 type Progress struct {
 	Enabled bool // Enabled means that this replica has domains to publish.
-	Known   bool // Known means that the numbers are valid: the leader has read the DNSEndpoints and the drain.
+	Known   bool // Known means that the counts are valid: the leader has read the DNSEndpoints and the drain.
 	Waiting int  // Waiting counts the hostnames whose DNSEndpoints are still to be written.
-	// Kept counts the hostnames that keep an address of the fully drained cluster, as they have no other.
+	// Kept counts the hostnames that still point to the fully drained cluster, because they have no other address.
 	Kept    int
 	Missing int // Missing counts the hostnames that will get the cluster's address once its Envoys are ready.
-	// Unconfirmed means that the cluster's API server has not responded since the drain changed. See
-	// gateway.unconfirmedSince.
+	// Unconfirmed means that the cluster's API server has not responded since its drain percentage changed, so the
+	// cluster may be switched off. See gateway.unconfirmedSince.
 	Unconfirmed bool
 	Unread      int // Unread counts the hostnames whose DNSEndpoints are written, but not yet read by external-dns.
 	// Unmanaged counts the DNSEndpoints that have the cluster's address, but that the leader leaves alone because their
@@ -99,10 +99,10 @@ type Progress struct {
 	Problem             string // Problem is a copy of Summary.Problem.
 
 	Fleets    []string // Fleets lists the cluster's Gateways that have hostnames to publish, sorted.
-	OnlyHosts []string // OnlyHosts lists the hostnames whose clients cannot all move to other clusters, sorted.
+	OnlyHosts []string // OnlyHosts lists, sorted, the hostnames that no other cluster can fully take over.
 }
 
-// Progress returns the progress of a member cluster.
+// Progress returns how far the DNS records reflect the current drain percentage of a member cluster.
 func (p *Publisher) Progress(cluster string) Progress {
 	out := Progress{Enabled: p.settings.Enabled(), TTL: p.settings.ttl}
 	if s := p.Summary(); s != nil {
@@ -111,7 +111,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
-	if t == nil || !t.listed {
+	if t == nil || !t.endpointsListed {
 		return out
 	}
 	out.Known = true
@@ -146,7 +146,7 @@ func (t *table) addToProgress(out *Progress, h *host, fleets []string) {
 		!slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recentFleets, f) }):
 	case t.pending[h]:
 		out.Waiting++
-	case t.unread[h]:
+	case t.unreadByExternalDNS[h]:
 		out.Unread++
 	}
 	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {

@@ -2,9 +2,9 @@
 
 // Package dns publishes each hostname with the addresses of all clusters that serve it, through external-dns.
 //
-// An address is added only on evidence that it works, and removed only on evidence that it should go. A cluster that
-// stops responding therefore changes nothing. The function decideAddresses implements these rules, and the DNSEndpoints
-// carry its last results from one leader to the next.
+// An address is added only on evidence that it works, and removed only on evidence that it is down, drained or unused.
+// If a cluster merely stops responding, its addresses therefore stay. The function decideAddresses implements these
+// rules. Its results are stored in the DNSEndpoints, where the next leader finds them.
 package dns
 
 import (
@@ -21,15 +21,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A round writes at most writesPerRound DNSEndpoints concurrently, which limits the rate to 50 writes per second.
+// The Publisher works in rounds. Each round writes at most writesPerRound DNSEndpoints, concurrently. Together with
+// roundInterval, this limits the rate to 50 writes per second.
 const (
 	roundInterval  = 200 * time.Millisecond
 	writesPerRound = 10
 	retryInterval  = 5 * time.Second
 )
 
-// unreadTimeout is more than twice the default interval of external-dns.
-const unreadTimeout = 150 * time.Second
+// externalDNSReadTimeout is how long external-dns may leave all changed DNSEndpoints unread before a problem is
+// reported. It is more than twice the default polling interval of external-dns.
+const externalDNSReadTimeout = 150 * time.Second
 
 // Client is the subset of *endpoint.Client that a Publisher uses.
 type Client interface {
@@ -39,29 +41,30 @@ type Client interface {
 
 // A Publisher keeps the DNSEndpoints up to date while its replica leads.
 type Publisher struct {
-	// Forward tells the writers of other replicas which routes and verdicts have changed. It may be nil.
+	// Forward sends changed routes and verdicts to the other replicas that write statuses. It may be nil.
 	Forward func(routes []record.Key, verdicts []Verdict)
 
-	settings      Settings
-	source        source
-	queueStatuses func(routes []record.Key)
-	log           *slog.Logger
-	inbox         inbox
-	summary       atomic.Pointer[Summary] // summary is nil unless Lead runs.
-	readsStalled  atomic.Bool             // readsStalled means that external-dns has read nothing for unreadTimeout.
+	settings           Settings
+	source             source
+	queueStatuses      func(routes []record.Key)
+	log                *slog.Logger
+	inbox              inbox
+	summary            atomic.Pointer[Summary] // summary is nil unless Lead runs.
+	externalDNSStalled atomic.Bool             // externalDNSStalled means that no DNSEndpoint was read for too long.
 
 	mu               sync.Mutex
 	table            *table                // table is nil unless Lead runs.
 	mirroredVerdicts map[[2]string]verdict // the leader's verdicts, by Verdict.Name and fleet
 }
 
-// New returns a Publisher that reads the replica's state through k, and tells k which route conditions have changed.
+// New returns a Publisher. The statuses.Keeper gives it the replica's state, and is told which routes need a new DNS
+// condition in their status.
 func New(s Settings, k *statuses.Keeper, log *slog.Logger) *Publisher {
 	return &Publisher{settings: s, source: replicaSource{&k.State}, queueStatuses: k.Review, log: log,
-		inbox: inbox{clusters: map[string]bool{}}}
+		inbox: inbox{seenClusters: map[string]bool{}}}
 }
 
-// Touch tells the Publisher that the given records may have changed. It does not block.
+// Touch tells the Publisher that the store records with the given keys may have changed. It does not block.
 func (p *Publisher) Touch(keys []record.Key) {
 	if p.settings.Enabled() {
 		p.inbox.addRecords(keys)
@@ -80,7 +83,7 @@ func (p *Publisher) Lead(ctx context.Context, connect func() (Client, error)) {
 			p.run(ctx, client)
 			return
 		}
-		p.storeSummary(Summary{Problem: describeFailure(err)})
+		p.storeSummary(Summary{Problem: describeDNSFailure(err)})
 	}
 }
 
@@ -103,13 +106,13 @@ func (p *Publisher) setTable(t *table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.table = t
-	if t != nil { // Do not clear the mirror when a term ends: it may already hold the next leader's verdicts.
+	if t != nil { // When leadership ends, keep the mirrored verdicts: they may already come from the next leader.
 		p.mirroredVerdicts = nil
 	}
 }
 
-// objectWrite is one write or deletion of a DNSEndpoint, with its result.
-type objectWrite struct {
+// endpointWrite is one write or deletion of a DNSEndpoint, with its result.
+type endpointWrite struct {
 	hostname string
 	object   *endpoint.Object
 	err      error
@@ -133,21 +136,21 @@ func (p *Publisher) runRound(ctx context.Context, client Client, now time.Time) 
 	}
 }
 
-func (p *Publisher) planWrites(now time.Time) (out []*objectWrite) {
+func (p *Publisher) planWrites(now time.Time) (out []*endpointWrite) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
 	t.refresh(now)
 	for _, h := range t.takeDue(writesPerRound, now) {
-		t.evaluate(h) // An Envoy may have disconnected while the hostname was queued.
+		t.evaluateHost(h) // An Envoy may have disconnected while the hostname was queued.
 		if t.pending[h] {
-			out = append(out, &objectWrite{hostname: h.name, object: h.want})
+			out = append(out, &endpointWrite{hostname: h.name, object: h.want})
 		}
 	}
 	return out
 }
 
-func (p *Publisher) finishRound(writes []*objectWrite, now time.Time) {
+func (p *Publisher) finishRound(writes []*endpointWrite, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.table
@@ -160,7 +163,7 @@ func (p *Publisher) finishRound(writes []*objectWrite, now time.Time) {
 		}
 		t.writes++
 		h.object, h.failedWrite = w.object, nil
-		t.evaluate(h)
+		t.evaluateHost(h)
 	}
 	if p.Forward != nil && len(t.changedVerdicts) > 0 {
 		p.Forward(t.changedRoutes, t.changedVerdicts)
@@ -169,6 +172,6 @@ func (p *Publisher) finishRound(writes []*objectWrite, now time.Time) {
 		p.queueStatuses(t.changedRoutes)
 	}
 	t.changedRoutes, t.changedVerdicts = nil, nil
-	p.readsStalled.Store(len(t.unread) > 0 && now.Sub(t.lastExternalRead) > unreadTimeout)
+	p.externalDNSStalled.Store(len(t.unreadByExternalDNS) > 0 && now.Sub(t.lastExternalDNSRead) > externalDNSReadTimeout)
 	p.storeSummary(t.summarize())
 }

@@ -33,7 +33,7 @@ func TestAnAddressEntersAfterItsACKAndDoesNotFlap(t *testing.T) {
 		t.Errorf("edits caused %d writes", w.writes)
 	}
 	w.everywhere().expect(www, "")
-	if n := len(w.table.hosts) + len(w.table.routes) + len(w.table.gateways) + len(w.table.unread); n != 0 {
+	if n := len(w.table.hosts) + len(w.table.routes) + len(w.table.gateways) + len(w.table.unreadByExternalDNS); n != 0 {
 		t.Errorf("%d entries are left", n)
 	}
 }

@@ -37,7 +37,7 @@ func usableAddresses(addresses []string) (out []string) {
 		case address.ReservedHost(a) != "":
 		case err == nil && ip.Zone() == "":
 			out = append(out, ip.Unmap().String())
-		case validName(name) && recordType(name) == typeCNAME:
+		case isValidDNSName(name) && recordType(name) == typeCNAME:
 			out = append(out, name)
 		}
 	}
@@ -47,9 +47,9 @@ func usableAddresses(addresses []string) (out []string) {
 	return slices.Compact(out)
 }
 
-// render builds the DNSEndpoint for a hostname and its addresses. drained returns the percentage by which a fleet is
-// drained.
-func (s *Settings) render(hostname string, gateways map[string][]string, drained func(string) int) *endpoint.Object {
+// renderDNSEndpoint builds the DNSEndpoint for a hostname. gateways holds the addresses to publish, by fleet. The
+// function drained returns the percentage by which a fleet is drained.
+func (s *Settings) renderDNSEndpoint(hostname string, gateways map[string][]string, drained func(string) int) *endpoint.Object {
 	out := &endpoint.Object{Hostname: hostname, Gateways: gateways}
 	for _, fleet := range slices.Sorted(maps.Keys(gateways)) {
 		for _, target := range gateways[fleet] {
@@ -57,7 +57,7 @@ func (s *Settings) render(hostname string, gateways map[string][]string, drained
 			if s.weighted {
 				// A fully drained fleet is published only if clients still need it, so it gets the full weight.
 				weight := cmp.Or(100-drained(fleet), 100)
-				r.Set = setIdentifier(fleet)
+				r.Set = route53SetIdentifier(fleet)
 				r.Properties = []endpoint.Property{{Name: "aws/weight", Value: strconv.Itoa(weight)}}
 			}
 			out.Records = withTarget(out.Records, r, target)
@@ -78,8 +78,9 @@ func withTarget(all []endpoint.Record, r endpoint.Record, target string) []endpo
 	return all
 }
 
-// setIdentifier shortens the name of a fleet to the 128 characters that Route 53 allows.
-func setIdentifier(fleet string) string {
+// route53SetIdentifier returns the Route 53 set identifier of a fleet's weighted records: the fleet's name, shortened
+// if it exceeds the limit of 128 characters.
+func route53SetIdentifier(fleet string) string {
 	if len(fleet) <= 128 {
 		return fleet
 	}

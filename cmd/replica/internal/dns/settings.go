@@ -30,7 +30,7 @@ func (s *Settings) SetDomains(entries []string) error {
 	for _, entry := range entries {
 		domain, pattern, ok := strings.Cut(strings.TrimSpace(entry), "=")
 		domain = canonicalName(domain)
-		if !ok || !validName(domain) {
+		if !ok || !isValidDNSName(domain) {
 			return fmt.Errorf("%q is not DOMAIN=CLUSTER-PATTERN: write example.com=prod-*, which includes all names "+
 				"below example.com, and repeat the domain for another pattern", entry)
 		}
@@ -69,9 +69,10 @@ func (s *Settings) domainOf(hostname string) string {
 	return hostname
 }
 
-// allows reports whether a cluster may publish a hostname. A wildcard answers for all names below it that have no
-// record (RFC 4592), so the cluster must also be allowed to publish each configured domain below the wildcard.
-func (s *Settings) allows(cluster, hostname string) bool {
+// mayPublish reports whether a cluster may publish a hostname. A wildcard DNS record answers for all names below it
+// that have no record of their own (RFC 4592). So for a wildcard hostname, the cluster must also be allowed to publish
+// each configured domain below the wildcard.
+func (s *Settings) mayPublish(cluster, hostname string) bool {
 	matches := func(pattern string) bool {
 		ok, _ := path.Match(pattern, cluster) // SetDomains has validated the pattern.
 		return ok
@@ -88,8 +89,8 @@ func (s *Settings) allows(cluster, hostname string) bool {
 
 func canonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// validName reports whether name is a valid DNS name. The Kubernetes check alone does not limit the length of labels.
-func validName(name string) bool {
+// isValidDNSName reports whether name is a valid DNS name. The Kubernetes check alone does not limit the length of labels.
+func isValidDNSName(name string) bool {
 	return len(validation.IsDNS1123Subdomain(name)) == 0 && !hasLongLabel(name)
 }
 

@@ -21,18 +21,19 @@ type source interface {
 	objectKeys() []record.Key
 	routeHosts(route record.Key) []assemble.DNSHost
 	certificateChanges(owner record.Key, known string) (version string, routes []record.Key)
-	// servedIndex returns a log index that covers everything that the other methods have returned so far.
+	// servedIndex returns a log index that is at least that of every record that the other methods have seen so far.
 	servedIndex() uint64
 	fleet(name string) fleetState
-	// lastAPIResponse returns when a cluster's API server last responded, and starts a new probe. It does not block.
+	// lastAPIResponse returns when a cluster's API server last responded. It also probes the server again, without
+	// waiting for the result.
 	lastAPIResponse(cluster string) time.Time
 }
 
-// fleetState is the state of a Gateway on which all its hostnames depend.
+// fleetState holds the facts about a Gateway that affect the DNS records of all its hostnames.
 type fleetState struct {
 	health
 	addresses    []string
-	runningIndex uint64 // the log index up to which all the Gateway's Envoys are known to run everything
+	runningIndex uint64 // all the Gateway's Envoys are known to run the configuration up to this log index
 	drainIndex   uint64 // the log index of the last change to the cluster's drain
 }
 
@@ -70,11 +71,11 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	cluster, stored := s.Store.Cluster(k.Cluster)
 	pods, _ := s.Store.Fleet(name)
 	opened := s.Registry.Get(k.Cluster) != nil
-	// Below this format level, as after restoring an old backup, records do not say whether a Gateway takes part in
-	// DNS.
+	// Below the format level format.Draining, as after restoring an old backup, the stored records do not say whether a
+	// Gateway takes part in DNS.
 	out.routesComplete = s.Pipeline.IsFleetComplete(name) && s.Store.Level() >= format.Draining
 	served, _ := s.Pipeline.Assembled().InEffect(name, k)
-	// The Gateway has not been recompiled yet.
+	// The Gateway's record was compiled at an older format level, so it does not say that either.
 	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining {
 		out.routesComplete = false
 	}

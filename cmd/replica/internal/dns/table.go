@@ -12,35 +12,37 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// settleTime delays the next write for a hostname that has lost a route, because another route may be about to replace
+// routeLossWriteDelay delays the next write for a hostname that has lost a route, because another route may be about to replace
 // the lost one.
-const settleTime = 2 * time.Second
+const routeLossWriteDelay = 2 * time.Second
 
-// streamTimeout is longer than the xDS server needs to notice a stream that broke silently.
-const streamTimeout = 45 * time.Second
+// deadStreamTimeout is how long a dead Envoy may still seem connected. It is longer than the xDS server needs to notice
+// a stream that broke silently.
+const deadStreamTimeout = 45 * time.Second
 
-// table holds the leader's state for all hostnames. Its indexes map a change to the hostnames that the change affects.
+// table holds the leader's DNS state for all hostnames. Its maps by route and by Gateway tell which hostnames must be
+// evaluated again after a change.
 type table struct {
 	*Settings
 	source source
 	inbox  *inbox
 	now    time.Time // now is when the current round began.
 
-	// listed means that the DNSEndpoints have been listed. Nothing is decided until then.
-	listed bool
-	hosts  map[string]*host // hosts is keyed by the name of the DNSEndpoint.
+	// endpointsListed means that the DNSEndpoints have been listed. Nothing is decided until then.
+	endpointsListed bool
+	hosts           map[string]*host // hosts is keyed by the name of the DNSEndpoint.
 	// unmanagedObjects lists the fleets in each DNSEndpoint that is outside the configured domains.
 	unmanagedObjects map[string][]string
 	routes           map[record.Key][]*host
 	gateways         map[string]*gateway   // gateways is keyed by fleet.
 	certVersions     map[record.Key]string // the last versions that source.certificateChanges returned
-	dirty            map[*host]bool        // the hostnames that must be evaluated again
+	dirtyHosts       map[*host]bool        // the hostnames that must be evaluated again
 	changedRoutes    []record.Key          // the routes whose DNS condition may have changed
 	changedVerdicts  []Verdict             // the verdicts that have changed in this round, in order
 	backlog
-	lastExternalRead time.Time // lastExternalRead is when external-dns last read a DNSEndpoint, or had none to read.
+	lastExternalDNSRead time.Time // when external-dns last read a DNSEndpoint, or had none to read
 
-	decisions, writes int // These counters measure the work of this leader.
+	decisions, writes int // how many hostname evaluations and DNSEndpoint writes this leader has done
 }
 
 // host holds the state of one hostname.
@@ -51,9 +53,9 @@ type host struct {
 	// it.
 	published    map[string][]string
 	object, want *endpoint.Object   // the actual and the desired DNSEndpoint, or nil if there is none
-	failedWrite  *objectWrite       // the last write, if it failed; the API server may still have applied it
+	failedWrite  *endpointWrite     // the last write, if it failed; the API server may still have applied it
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
-	gateways     []*gateway         // the Gateways whose indexes include this hostname
+	gateways     []*gateway         // the Gateways whose hosts map includes this hostname
 	// recentFleets lists the fleets in the last version of the DNSEndpoint that external-dns has read, and in all later
 	// versions. Nil means that the fleets are unknown.
 	recentFleets []string
@@ -69,10 +71,10 @@ type routeBinding struct {
 type gateway struct {
 	fleetState
 	hosts          map[*host]bool
-	awaitedIndexes map[*host]uint64 // for each hostname, the log index that the Envoys have yet to reach
-	// unconfirmedSince is when the leader saw the cluster's drain change. A cluster that was switched off just before
-	// still seems to have connected Envoys. The Envoys therefore count as ready only after the cluster's API server has
-	// responded, or after streamTimeout.
+	awaitedIndexes map[*host]uint64 // by hostname: the log index that Envoys must ACK before it is ready
+	// unconfirmedSince is when the leader saw the cluster's drain percentage change. A cluster that was switched off
+	// shortly before still seems to have connected Envoys. So its Envoys count as ready only once its API server has
+	// responded since this time, or deadStreamTimeout has passed. The field is then reset to zero.
 	unconfirmedSince time.Time
 }
 
@@ -84,36 +86,37 @@ func newTable(s *Settings, from source, in *inbox) *table {
 	in.takeChanges()
 	in.addRecords(from.objectKeys())
 	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, routes: map[record.Key][]*host{},
-		gateways: map[string]*gateway{}, certVersions: map[record.Key]string{}, dirty: map[*host]bool{},
+		gateways: map[string]*gateway{}, certVersions: map[record.Key]string{}, dirtyHosts: map[*host]bool{},
 		unmanagedObjects: map[string][]string{}, backlog: newBacklog()}
 }
 
-// refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes, so that a
-// cluster counts as complete only once all its routes have been read.
+// refresh reads the latest changes, and evaluates the affected hostnames. It reads Gateways before routes: if a Gateway
+// says that its routes are complete, the routes read afterwards are then sure to include all of them.
 func (t *table) refresh(now time.Time) {
 	t.now = now
-	if len(t.unread) == 0 {
-		t.lastExternalRead = now
+	if len(t.unreadByExternalDNS) == 0 {
+		t.lastExternalDNSRead = now
 	}
 	for name, g := range t.gateways {
 		t.readGateway(name, g)
 	}
 	c := t.inbox.takeChanges()
-	t.readObjects(c)
+	t.applyEndpointChanges(c)
 	for k := range c.records {
 		t.readRecord(k)
 	}
-	// The DNSEndpoints may name new Gateways. Those Gateways were read after the routes, so read the routes again.
-	if c.listed {
+	// A full list of DNSEndpoints may name new Gateways, whose state was only just read. Refresh again, since routes
+	// must be read after their Gateways.
+	if c.isFullList {
 		t.refresh(now)
 	}
-	if !t.listed {
+	if !t.endpointsListed {
 		return
 	}
-	for h := range t.dirty {
-		t.evaluate(h)
+	for h := range t.dirtyHosts {
+		t.evaluateHost(h)
 	}
-	t.dirty = map[*host]bool{}
+	t.dirtyHosts = map[*host]bool{}
 	maps.DeleteFunc(t.gateways, func(_ string, g *gateway) bool { return len(g.hosts) == 0 })
 }
 
@@ -136,7 +139,7 @@ func (t *table) readGateway(fleet string, g *gateway) {
 	if g.drainIndex != before.drainIndex {
 		g.unconfirmedSince = t.now
 	}
-	if t.now.Sub(g.unconfirmedSince) < streamTimeout &&
+	if t.now.Sub(g.unconfirmedSince) < deadStreamTimeout &&
 		t.source.lastAPIResponse(clusterOf(fleet)).Before(g.unconfirmedSince) {
 		g.runningIndex = 0
 	} else {
@@ -144,28 +147,28 @@ func (t *table) readGateway(fleet string, g *gateway) {
 	}
 	switch {
 	case g.health != before.health || !slices.Equal(g.addresses, before.addresses):
-		maps.Copy(t.dirty, g.hosts)
+		maps.Copy(t.dirtyHosts, g.hosts)
 	case g.runningIndex > before.runningIndex:
 		for h, index := range g.awaitedIndexes {
 			if index <= g.runningIndex {
-				t.dirty[h] = true
+				t.dirtyHosts[h] = true
 			}
 		}
 	}
 }
 
-// host returns the entry of a hostname, and marks it dirty.
+// host returns the entry of a hostname, which it creates if necessary, and marks it to be evaluated again.
 func (t *table) host(hostname string) *host {
 	name := endpoint.Name(hostname)
 	if t.hosts[name] == nil {
 		t.hosts[name] = &host{name: hostname, routes: map[record.Key]routeBinding{}}
 	}
-	t.dirty[t.hosts[name]] = true
+	t.dirtyHosts[t.hosts[name]] = true
 	return t.hosts[name]
 }
 
-func (t *table) readObjects(c changes) {
-	if c.listed {
+func (t *table) applyEndpointChanges(c changes) {
+	if c.isFullList {
 		clear(t.unmanagedObjects)
 		for name := range t.hosts {
 			if c.objects[name] == nil {
@@ -174,14 +177,15 @@ func (t *table) readObjects(c changes) {
 		}
 	}
 	for name, o := range c.objects {
-		t.readObject(name, o)
+		t.applyEndpointChange(name, o)
 	}
-	t.listed = t.listed || c.listed
+	t.endpointsListed = t.endpointsListed || c.isFullList
 }
 
-// readObject applies a change of a DNSEndpoint. It ignores copies under another name. A DNSEndpoint outside the
-// configured domains is only recorded as unmanaged, since a leader with other settings may have written it.
-func (t *table) readObject(name string, o *endpoint.Object) {
+// applyEndpointChange applies a change of a DNSEndpoint; o is nil if it was deleted. It ignores a DNSEndpoint whose
+// name is not the one derived from its hostname, such as a manual copy. A DNSEndpoint outside the configured domains is
+// only recorded as unmanaged, since a leader with other settings may have written it.
+func (t *table) applyEndpointChange(name string, o *endpoint.Object) {
 	h := t.hosts[name]
 	if h == nil && (o == nil || endpoint.Name(o.Hostname) != name) {
 		delete(t.unmanagedObjects, name)
@@ -194,20 +198,20 @@ func (t *table) readObject(name string, o *endpoint.Object) {
 	if h == nil {
 		h = t.host(o.Hostname)
 	}
-	if o != nil && o.Read && t.unread[h] {
-		t.lastExternalRead = t.now
+	if o != nil && o.Read && t.unreadByExternalDNS[h] {
+		t.lastExternalDNSRead = t.now
 	}
-	h.object, t.dirty[h] = o, true
+	h.object, t.dirtyHosts[h] = o, true
 	switch {
-	case h.failedWrite != nil && sameObject(o, h.failedWrite.object):
+	case h.failedWrite != nil && sameDNSEndpoint(o, h.failedWrite.object):
 		h.published, h.failedWrite = nil, nil
 		if o != nil {
 			h.published = o.Gateways
 		}
-	case o == nil: // An operator deletes a DNSEndpoint to withdraw a cluster that the group does not know.
+	case o == nil: // By deleting a DNSEndpoint, an operator withdraws the addresses of unknown clusters.
 		h.published = maps.Clone(h.published)
 		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).inUnknownCluster() })
-	case !t.listed:
+	case !t.endpointsListed:
 		h.published = map[string][]string{}
 		for fleet, addresses := range o.Gateways {
 			h.published[fleet] = usableAddresses(addresses)
@@ -243,8 +247,8 @@ func (t *table) readRoute(k record.Key) {
 	for _, h := range t.routes[k] {
 		if next[h] == nil {
 			delete(h.routes, k)
-			t.dirty[h] = true
-			t.delayWrite(h, t.now.Add(settleTime))
+			t.dirtyHosts[h] = true
+			t.delayWrite(h, t.now.Add(routeLossWriteDelay))
 		}
 	}
 	delete(t.routes, k)

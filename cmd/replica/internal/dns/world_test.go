@@ -66,7 +66,7 @@ func newWorld(t *testing.T, addresses ...string) *world {
 	w := &world{t: t, now: time.Unix(1e9, 0), sites: map[string]*site{}, stored: map[string]*endpoint.Object{},
 		hashes: map[record.Key]string{},
 		state:  assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
-	w.Publisher = &Publisher{source: w, log: slog.New(slog.DiscardHandler), inbox: inbox{clusters: map[string]bool{}},
+	w.Publisher = &Publisher{source: w, log: slog.New(slog.DiscardHandler), inbox: inbox{seenClusters: map[string]bool{}},
 		settings: Settings{ttl: time.Minute}, queueStatuses: func(keys []record.Key) { w.told = append(w.told, keys...) }}
 	w.mirrorVerdicts()
 	w.model = record.Route{Object: record.Object{Kind: "HTTPRoute", Namespace: "default"},

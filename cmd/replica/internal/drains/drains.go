@@ -31,15 +31,15 @@ const (
 type Calls struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline
-	// Set stores a drain, as registry.Registry.Drain does.
+	// Set stores the percentage by which a cluster is drained, as registry.Registry.Drain does.
 	Set func(ctx context.Context, cluster string, percent int) error
 	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
 	Converged func(fleet string, index uint64, part record.Key) status.Convergence
 	// Lagging returns how many proxies of a fleet are connected, but have not ACKed everything up to an index.
 	Lagging func(fleet string, index uint64) int
-	// HasReports reports whether every live replica has reported its proxies.
+	// HasReports reports whether every live replica has told the leader about its proxies.
 	HasReports func() bool
-	// Totals returns the counters of each fleet, as rates.Meter.Totals does.
+	// Totals returns the request counts of each fleet, as rates.Meter.Totals does.
 	Totals func(ctx context.Context, fleets []string, cluster string) []rates.Totals
 	// DNS returns how far the DNSEndpoints of a cluster's hostnames reflect its drain.
 	DNS func(cluster string) dns.Progress
@@ -57,7 +57,7 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 		return out, err
 	}
 	records := c.DNS(q.Cluster)
-	out.Unknown = c.unknownReasons(q.Cluster, records)
+	out.Unknown = c.incompleteViewReasons(q.Cluster, records)
 	out.OnlyHosts, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
 	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
 		if records.Problem == "" {
@@ -66,7 +66,8 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 		}
 		out.Unknown = append(out.Unknown, "the leader cannot read the DNSEndpoints, so "+records.Problem)
 	}
-	// A route in another cluster can take over only if DNS has that cluster's address.
+	// A route in another cluster can take over a hostname only if DNS points there, so add the hostnames for which it
+	// does not.
 	out.OnlyHosts = union(out.OnlyHosts, records.OnlyHosts)
 	return out, nil
 }
@@ -74,12 +75,12 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainProgress, error) {
 	entry, _ := c.Store.Cluster(q.Cluster)
 	out := api.DrainProgress{Percent: entry.Drained, Early: !c.HasReports(), Shares: map[int]api.DrainShare{}}
-	// Fleets have nothing to ACK before the drain is served.
+	// Wait until this replica serves the log entry with the drain. Before that, proxies have nothing to ACK.
 	if err := c.Pipeline.Await(ctx, entry.DrainIndex); err != nil {
 		return out, err
 	}
 	state, records := c.Pipeline.Assembled(), c.DNS(q.Cluster)
-	out.Unknown = c.unknownReasons(q.Cluster, records)
+	out.Unknown = c.incompleteViewReasons(q.Cluster, records)
 	if len(records.Fleets) > 0 || records.Enabled && !records.Known {
 		out.DNS = &api.DrainDNS{Pending: pendingReason(records, entry.Drained), Kept: records.Kept,
 			TTLSeconds: int(records.TTL.Seconds())}
@@ -91,13 +92,15 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		out.Proxies.Total += proxies.Counted
 		out.Lagging += c.Lagging(fleets[i], entry.DrainIndex)
 		out.Early = out.Early || proxies.Early
-		// A pod that is leaving one fleet must not stand in for a silent proxy of another.
+		// Cap the count per fleet. Otherwise a terminating pod that still reports request counts would make up for a
+		// proxy of another fleet that reports none.
 		out.Counting += min(totals.Proxies, proxies.Counted)
 		addRequestCounts(&out, totals, state.SharesOf(q.Cluster, fleets[i]))
 		if slices.Contains(records.Fleets, fleets[i]) {
 			out.DNS.Served += totals.Served
 			if fleet, _ := c.Store.Fleet(fleets[i]); !fleet.Provisioned && proxies.Counted == 0 {
-				// Envoys that Fleetgate does not provision may serve traffic without being connected.
+				// Envoys that Fleetgate does not provision may serve traffic without being connected, so count one as
+				// missing.
 				out.Proxies.Total++
 			}
 		}
@@ -105,10 +108,10 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 	return out, nil
 }
 
-// unknownReasons returns the reasons why the leader may miss some sources of a cluster's requests. Callers must read
-// the assembled state after this call, so that the state has all records of every cluster that is not reported as
-// unread.
-func (c Calls) unknownReasons(cluster string, records dns.Progress) (out []string) {
+// incompleteViewReasons returns why the leader may not know all routes and hostnames that send requests to a cluster.
+// One reason is that some clusters have not been read. Callers must read the assembled state after this call, so that
+// the state has all records of the other clusters.
+func (c Calls) incompleteViewReasons(cluster string, records dns.Progress) (out []string) {
 	if unread := serving.IncompleteClusters(c.Store, c.Pipeline.IsComplete); len(unread) > 0 {
 		out = append(out, "these clusters have not been read: "+strings.Join(unread, ", "))
 	}

@@ -10,10 +10,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// SelectPods finds the pods that XBackends select, in the clusters whose writer is this replica. It skips a cluster
-// that is a directory of manifests, because the author of the manifests writes the EndpointSlices.
+// SelectPods maintains the headless Services through which XBackends select pods, in each cluster for which this
+// replica is the writer. It skips a cluster that is only a directory of manifests, because there the author of the
+// manifests supplies the EndpointSlices.
 func (m *Manager) SelectPods(ctx context.Context) {
-	m.runAsWriter(ctx, func(ctx context.Context, c *registry.Cluster) {
+	m.runForEachWrittenCluster(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			return
 		}
@@ -23,7 +24,7 @@ func (m *Manager) SelectPods(ctx context.Context) {
 				return m.podSelection(c.Name, namespace, xbackend)
 			},
 			All:  func() [][2]string { return m.xbackendsOf(c.Name) },
-			Tell: func(s xbackend.Selection, problem string) { m.notifySelection(c.Name, s, problem) },
+			Tell: func(s xbackend.Selection, problem string) { m.emitPodSelectionEvent(c.Name, s, problem) },
 		})
 		c.Backends.Store(k)
 		defer c.Backends.Store(nil)
@@ -53,9 +54,9 @@ func (m *Manager) podSelection(cluster, namespace, name string) (*xbackend.Selec
 		Port: s.Pods.Port}, known
 }
 
-// notifySelection emits an event on an XBackend when its pods cannot be found, and when they are found again. The
-// XBackend's status does not show this, since the status covers only the object's own content.
-func (m *Manager) notifySelection(cluster string, s xbackend.Selection, problem string) {
+// emitPodSelectionEvent emits a Kubernetes Event on an XBackend when selecting its pods fails, and when it works again.
+// The XBackend's status does not show this, since the status covers only the XBackend's spec.
+func (m *Manager) emitPodSelectionEvent(cluster string, s xbackend.Selection, problem string) {
 	to, ok := m.Registry.Source(cluster).(member.Notifier)
 	if !ok {
 		return

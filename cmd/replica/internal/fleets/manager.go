@@ -1,6 +1,7 @@
-// Package fleets runs the Envoys of Gateways in member clusters. The Manager on a cluster's writer provisions the
-// Envoys, and the Manager on the leader coordinates the rollout of new images. On every replica, Pods authenticates
-// Envoy pods, and disconnects the proxies of deleted pods.
+// Package fleets runs the Envoys of Gateways in member clusters. A fleet is the set of Envoys of one Gateway. Every
+// replica has a Manager. On the replica that writes to a cluster (its writer), the Manager provisions that cluster's
+// fleets. On the leader, it also coordinates the rollout of new images. The type Pods, also on every replica,
+// authenticates Envoy pods and disconnects the proxies of deleted pods.
 package fleets
 
 import (
@@ -71,25 +72,25 @@ type Manager struct {
 	rollout atomic.Pointer[envoyRollout] // rollout is nil unless this replica leads.
 }
 
-// runAsWriter runs a task for each member cluster while this replica is the cluster's writer, until ctx is done.
-func (m *Manager) runAsWriter(ctx context.Context, task func(context.Context, *registry.Cluster)) {
+// runForEachWrittenCluster runs a task for each member cluster while this replica is the cluster's writer, until ctx is done.
+func (m *Manager) runForEachWrittenCluster(ctx context.Context, task func(context.Context, *registry.Cluster)) {
 	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
 		m.Writer.While(ctx, c.Name, func(ctx context.Context) { task(ctx, c) })
 	})
 }
 
 // Provision reconciles the fleets of each member cluster that has an API server, while this replica is the cluster's
-// writer.
+// writer. authority is the CA bundle with which the Envoys verify the replicas.
 func (m *Manager) Provision(ctx context.Context, authority []byte) {
 	wake := make(chan struct{}, 1)
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() {
-		contain.Keep(ctx, m.Log, "reporting rollouts", func(ctx context.Context) { m.wakeLeader(ctx, wake) })
+		contain.Keep(ctx, m.Log, "reporting rollouts", func(ctx context.Context) { m.requestReplanOnWake(ctx, wake) })
 	})
-	m.runAsWriter(ctx, func(ctx context.Context, c *registry.Cluster) {
+	m.runForEachWrittenCluster(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
-			m.forgetFleets(ctx, c.Name)
+			m.deleteFleetStates(ctx, c.Name)
 			return
 		}
 		p := m.newProvisioner(c, authority)
@@ -102,8 +103,9 @@ func (m *Manager) Provision(ctx context.Context, authority []byte) {
 	})
 }
 
-// forgetFleets removes the states of fleets in a cluster where Fleetgate no longer runs Envoys.
-func (m *Manager) forgetFleets(ctx context.Context, cluster string) {
+// deleteFleetStates deletes from the store the states of a cluster's provisioned fleets. It is called for a cluster
+// where Fleetgate no longer runs Envoys.
+func (m *Manager) deleteFleetStates(ctx context.Context, cluster string) {
 	for _, f := range m.Store.Fleets() {
 		of, namespace, name := record.SplitName(f.Name)
 		if of != cluster || !f.Provisioned {
@@ -137,8 +139,8 @@ func (m *Manager) newProvisioner(c *registry.Cluster, authority []byte) *fleet.P
 	})
 }
 
-// fleetsOf returns the Gateways of a cluster, including Gateways that were deleted while the group had no leader. A
-// stored fleet state may be the only trace of a deleted Gateway.
+// fleetsOf returns the namespace and name of each Gateway of a cluster, and of each provisioned fleet that the store
+// has for it. A stored fleet may be the only trace of a Gateway that was deleted while the group had no leader.
 func (m *Manager) fleetsOf(cluster string) [][2]string {
 	out := GatewaysOf(m.Pipeline, cluster)
 	for _, f := range m.Store.Fleets() {
@@ -153,8 +155,8 @@ func gatewayKey(cluster, namespace, name string) record.Key {
 	return record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
 }
 
-// desiredFleet derives a Gateway's desired fleet from its committed record. A missing record means unknown, not absent:
-// only a complete view of the cluster shows that a Gateway was deleted, or belongs to another controller.
+// desiredFleet derives a Gateway's desired fleet from its committed record. A missing record does not prove that the
+// Gateway was deleted or belongs to another controller; decideWithoutRecord then checks the cluster's objects.
 func (m *Manager) desiredFleet(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
 	i, ok := m.Pipeline.Infrastructure(gatewayKey(cluster, namespace, name))
 	switch {
@@ -244,7 +246,8 @@ func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name 
 		return fmt.Errorf("fleet %s: %w", f.Name, err)
 	}
 	if before != nil && state != nil && slices.Equal(before.Proxies, state.Proxies) {
-		// Route statuses depend only on the proxies, not on the addresses.
+		// The proxies are unchanged, so only the Gateway's status is affected: route statuses do not depend on
+		// addresses.
 		m.Statuses.Touch([]record.Key{gatewayKey(cluster, namespace, name)})
 		return nil
 	}

@@ -20,13 +20,13 @@ type Pods struct {
 	Pipeline *serving.Pipeline
 	Registry *registry.Registry
 	Departed *converge.Departed // Departed holds the proxies whose pods were deleted.
-	// InPods reports whether the proxies of a fleet are named after the UIDs of their pods.
+	// InPods reports whether a fleet's proxies run in pods, and so have the UIDs of their pods as their IDs.
 	InPods func(fleet string) bool
 	Log    *slog.Logger
 }
 
-// Provisioned returns the Pods.InPods function for a replica of the group. The function looks up in the store whether
-// Fleetgate runs a fleet.
+// Provisioned returns a function that looks up in the store whether Fleetgate provisions a fleet. A replica of the
+// group uses it to tell Pods which fleets run in pods.
 func Provisioned(db *store.Store) func(fleet string) bool {
 	return func(fleet string) bool {
 		entry, _ := db.Fleet(fleet)
@@ -65,12 +65,12 @@ func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, e
 	return pod, err
 }
 
-// loadTimeout limits how long a pod waits for a newly started replica to load the pod's cluster. The pod then retries.
-const loadTimeout = 5 * time.Second
+// clusterLoadTimeout limits how long a pod waits for a newly started replica to load the pod's cluster. The pod then retries.
+const clusterLoadTimeout = 5 * time.Second
 
 // GatewayOfAccount returns the Gateway whose fleet runs under a service account.
 func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), clusterLoadTimeout)
 	defer cancel()
 	p.Pipeline.PrioritizeCluster(cluster)
 	if p.Pipeline.AwaitCluster(ctx, cluster, 0) != nil {

@@ -14,7 +14,7 @@ type Queues struct {
 	Leading  func() bool
 }
 
-// TouchGateways queues the fleets of changed Gateways for reconciliation, if this replica provisions.
+// TouchGateways queues the fleets of changed Gateways for reconciliation, if this replica provisions their cluster.
 func (q Queues) TouchGateways(keys []record.Key) {
 	if q.Registry == nil {
 		return

@@ -25,13 +25,13 @@ type envoyRollout struct {
 	term    uint64
 	wake    chan struct{}
 
-	planMu      sync.Mutex      // planning guards the fields below.
-	planStart   time.Time       // when the last plan started
-	unreachable map[string]bool // the clusters whose writers the last plan could not reach
+	planMu              sync.Mutex      // planMu guards the fields below.
+	planStart           time.Time       // when the last plan started
+	unreachableClusters map[string]bool // the clusters whose writers the last plan could not reach
 }
 
-// rolloutInterval is the time between two plans while a rollout is unfinished. Without a rollout, there is no periodic
-// planning.
+// rolloutInterval is how often the leader plans again while a rollout is unfinished. Without a rollout, it plans only
+// on request.
 const rolloutInterval = time.Second
 
 // LeadRollout coordinates the rollout of Envoys until ctx is done. It runs on the leader.
@@ -48,36 +48,36 @@ func (m *Manager) LeadRollout(ctx context.Context) {
 	}
 }
 
-// replan returns once a plan that started after the call has finished. It reports whether that plan has reached the
-// cluster's writer.
+// replan makes a new rollout plan, unless a concurrent call has started one since this call began. It reports whether
+// that plan was delivered to the writer of the given cluster.
 func (e *envoyRollout) replan(cluster string) (granted bool) {
 	asked := time.Now()
 	e.planMu.Lock()
 	defer e.planMu.Unlock()
 	if !e.planStart.After(asked) {
-		e.planStart, e.unreachable = time.Now(), map[string]bool{}
-		if e.plan() || len(e.unreachable) > 0 {
+		e.planStart, e.unreachableClusters = time.Now(), map[string]bool{}
+		if e.plan() || len(e.unreachableClusters) > 0 {
 			loop.Notify(e.wake)
 		}
 	}
-	return !e.unreachable[cluster]
+	return !e.unreachableClusters[cluster]
 }
 
 // plan tells each cluster which fleets it may update, and reports whether a rollout is unfinished. The caller must hold
 // planMu.
 func (e *envoyRollout) plan() (unfinished bool) {
 	m := e.manager
-	differ := replicaMismatch(m.Store.Replicas(), m.Reports(), m.Image)
-	if differ == "" && !m.HasReports() { // The reports may show crashes.
+	differ := describeReplicaMismatch(m.Store.Replicas(), m.Reports(), m.Image)
+	if differ == "" && !m.HasReports() { // Wait, since the missing reports may show crashes of new Envoys.
 		differ = "the leader waits for the replicas to report their proxies"
 	}
 	steps := fleet.PlanRollout(e.gatherProgress(), m.RolloutOrder, differ != "")
-	e.grantTurns(steps)
+	e.grantUpdatePermissions(steps)
 	for _, c := range m.Registry.List() {
-		if e.unreachable[c.Name] { // Keep the cluster's last known state.
+		if e.unreachableClusters[c.Name] { // Keep the cluster's last known state.
 			continue
 		}
-		state := m.describeStep(c.Name, steps[c.Name], differ)
+		state := m.describeClusterRollout(c.Name, steps[c.Name], differ)
 		if old := c.Rollout.Swap(state); state != nil && state.State != api.RolloutQueued &&
 			(old == nil || *old != *state) {
 			m.Log.Info("rollout of Envoys", "cluster", c.Name, "state", state.State, "detail", state.Message)
@@ -103,13 +103,13 @@ func (e *envoyRollout) gatherProgress() (out []fleet.Survey) {
 			out = append(out, fleet.Survey{Cluster: entry.Name, Paused: entry.Paused, Unknown: true})
 		}
 	}
-	ctx, cancel := context.WithTimeout(e.ctx, turnTimeout)
+	ctx, cancel := context.WithTimeout(e.ctx, writerCallTimeout)
 	defer cancel()
 	for _, a := range relay.Gather(ctx, m.Relay, surveyCall, clusters, slices.Clone) {
 		for _, cluster := range a.Clusters {
 			s, answered := a.Value[cluster]
 			if !answered {
-				e.unreachable[cluster], s.Unknown = true, true
+				e.unreachableClusters[cluster], s.Unknown = true, true
 			}
 			entry, _ := m.Store.Cluster(cluster)
 			s.Cluster, s.Paused = cluster, entry.Paused
@@ -119,11 +119,11 @@ func (e *envoyRollout) gatherProgress() (out []fleet.Survey) {
 	return out
 }
 
-// grantTurns tells each cluster's writer which fleets it may update.
-func (e *envoyRollout) grantTurns(steps map[string]fleet.Step) {
-	ctx, cancel := context.WithTimeout(e.ctx, turnTimeout)
+// grantUpdatePermissions tells each cluster's writer which fleets it may update.
+func (e *envoyRollout) grantUpdatePermissions(steps map[string]fleet.Step) {
+	ctx, cancel := context.WithTimeout(e.ctx, writerCallTimeout)
 	defer cancel()
-	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)), func(c string) bool { return e.unreachable[c] })
+	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)), func(c string) bool { return e.unreachableClusters[c] })
 	request := func(clusters []string) grantRequest {
 		q := grantRequest{Term: e.term}
 		for _, c := range clusters {
@@ -133,14 +133,15 @@ func (e *envoyRollout) grantTurns(steps map[string]fleet.Step) {
 	}
 	for _, a := range relay.Gather(ctx, e.manager.Relay, grantCall, clusters, request) {
 		for i := 0; a.Err != nil && i < len(a.Clusters); i++ {
-			e.unreachable[a.Clusters[i]] = true
+			e.unreachableClusters[a.Clusters[i]] = true
 		}
 	}
 }
 
-// replicaMismatch returns why the replicas are not known to be upgraded, with the remedy, or "" if they are upgraded.
-// New Envoys may connect to any replica, and any replica may become a writer and roll out its own image.
-func replicaMismatch(all []store.Replica, reported map[string]shard.Report, image string) string {
+// describeReplicaMismatch returns why the replicas may differ in version or fleet image, with advice, or "" if they all
+// agree. A rollout waits for that, because new Envoys may connect to any replica, and any replica may become a
+// cluster's writer and roll out the image that it is configured with.
+func describeReplicaMismatch(all []store.Replica, reported map[string]shard.Report, image string) string {
 	const upgrade = ": upgrade all replicas, including voters"
 	for _, rep := range all {
 		report, live := reported[rep.ID]
@@ -158,8 +159,8 @@ func replicaMismatch(all []store.Replica, reported map[string]shard.Report, imag
 	return ""
 }
 
-// describeStep describes the rollout in a cluster for users. It returns nil if there is none.
-func (m *Manager) describeStep(cluster string, s fleet.Step, mismatch string) *api.Rollout {
+// describeClusterRollout describes the rollout in a cluster for users. It returns nil if there is none.
+func (m *Manager) describeClusterRollout(cluster string, s fleet.Step, mismatch string) *api.Rollout {
 	out := &api.Rollout{State: string(s.Phase), Image: m.Image, Fleets: s.Pending}
 	if s.Phase == fleet.Rolling || s.Phase == fleet.Stopped {
 		out.Gateway = strings.Join(s.Fleet.Gateway[:], "/")
@@ -169,10 +170,10 @@ func (m *Manager) describeStep(cluster string, s fleet.Step, mismatch string) *a
 		out.Message = "the Envoys of Gateway " + out.Gateway + " are being replaced"
 	case fleet.Stopped:
 		out.Message = fmt.Sprintf("the new Envoys of Gateway %s do not become ready (%s): fix that, or install the "+
-			"previous image again", out.Gateway, kubeclient.SanitizeText(s.Fleet.Failure)) + skipHint(cluster)
+			"previous image again", out.Gateway, kubeclient.SanitizeText(s.Fleet.Failure)) + skipClusterHint(cluster)
 		if s.Fleet.Crashed {
 			out.Message = fmt.Sprintf("in Gateway %s, %s with the new image: install the previous image again, or "+
-				"delete the pod if the image is not to blame", out.Gateway, s.Fleet.Failure) + skipHint(cluster)
+				"delete the pod if the image is not to blame", out.Gateway, s.Fleet.Failure) + skipClusterHint(cluster)
 		}
 	case fleet.Queued:
 		out.Message = "cluster " + s.For + " has its turn"
@@ -182,7 +183,7 @@ func (m *Manager) describeStep(cluster string, s fleet.Step, mismatch string) *a
 		out.Message = mismatch
 		if s.For != "" {
 			out.Message = fmt.Sprintf("the fleets of cluster %s cannot be read: see fleetgate cluster check %[1]s",
-				s.For) + skipHint(s.For)
+				s.For) + skipClusterHint(s.For)
 		}
 	default:
 		return nil
@@ -190,7 +191,7 @@ func (m *Manager) describeStep(cluster string, s fleet.Step, mismatch string) *a
 	return out
 }
 
-// skipHint returns the advice, to append to a message, on how to skip a cluster that blocks a rollout.
-func skipHint(cluster string) string {
+// skipClusterHint returns the advice, to append to a message, on how to skip a cluster that blocks a rollout.
+func skipClusterHint(cluster string) string {
 	return ", or skip the cluster with fleetgate cluster pause " + cluster
 }

@@ -13,22 +13,23 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// The leader plans a rollout, and each cluster's writer carries it out.
+// The leader plans a rollout. Each cluster's writer, the replica that writes to that cluster, updates the fleets.
 const (
 	// surveyCall asks a writer for the rollout progress of its clusters.
 	surveyCall call.Call[[]string, map[string]fleet.Survey] = "rollout-survey"
 	// grantCall tells a writer which fleets its clusters may update.
 	grantCall call.Call[grantRequest, call.Empty] = "rollout-grant"
-	// replanCall asks the leader for a new plan. If the call names a cluster, it returns once the plan has reached that
-	// cluster's writer.
+	// replanCall asks the leader for a new rollout plan. If the request names a cluster, the leader answers only after
+	// it has delivered the plan to that cluster's writer.
 	replanCall call.Call[string, call.Empty] = "rollout-plan"
 )
 
 const (
-	// turnTimeout limits the wait for a writer, so that one writer cannot block the fleets of other clusters for long.
-	turnTimeout = 2 * time.Second
-	// replanPause is the minimum time between two replanCalls from one writer.
-	replanPause = 100 * time.Millisecond
+	// writerCallTimeout limits how long the leader waits for a writer to answer surveyCall or grantCall, so that one
+	// slow writer cannot block the fleets of other clusters for long.
+	writerCallTimeout = 2 * time.Second
+	// minReplanInterval is the minimum time between two replanCalls from one writer.
+	minReplanInterval = 100 * time.Millisecond
 )
 
 type grantRequest struct {
@@ -46,7 +47,7 @@ type clusterTurn struct {
 // Handle registers the handlers for the calls about rollouts.
 func (m *Manager) Handle(mux call.Mux) {
 	surveyCall.Handle(mux, m.reportProgress)
-	grantCall.Handle(mux, m.acceptTurns)
+	grantCall.Handle(mux, m.handleGrant)
 	replanCall.Handle(mux, m.replan)
 }
 
@@ -63,7 +64,7 @@ func (m *Manager) reportProgress(_ context.Context, clusters []string) (map[stri
 	return out, nil
 }
 
-func (m *Manager) acceptTurns(_ context.Context, q grantRequest) (none call.Empty, _ error) {
+func (m *Manager) handleGrant(_ context.Context, q grantRequest) (none call.Empty, _ error) {
 	if q.Term < m.Term() {
 		return none, errors.New("the stages of the rollout come from a former leader")
 	}
@@ -106,16 +107,16 @@ func (r rolloutClient) Replan() { r.replan() }
 // requestReplan sends a replanCall until it succeeds, or ctx is done.
 func (m *Manager) requestReplan(ctx context.Context, cluster string) {
 	for again := true; again; {
-		limited, cancel := context.WithTimeout(ctx, 5*turnTimeout)
+		limited, cancel := context.WithTimeout(ctx, 5*writerCallTimeout)
 		_, err := replanCall.AskLeader(limited, m.Relay.Group, cluster)
 		cancel()
-		again = err != nil && loop.Pause(ctx, replanPause)
+		again = err != nil && loop.Pause(ctx, minReplanInterval)
 	}
 }
 
-// wakeLeader asks the leader for a plan whenever wake is signaled, until ctx is done.
-func (m *Manager) wakeLeader(ctx context.Context, wake <-chan struct{}) {
-	for again := true; again; again = loop.Pause(ctx, replanPause) {
+// requestReplanOnWake asks the leader for a plan whenever wake is signaled, until ctx is done.
+func (m *Manager) requestReplanOnWake(ctx context.Context, wake <-chan struct{}) {
+	for again := true; again; again = loop.Pause(ctx, minReplanInterval) {
 		select {
 		case <-ctx.Done():
 		case <-wake:

@@ -20,18 +20,19 @@ type gateway struct {
 	assemble.GlobalTarget
 	acks        status.Convergence // how many proxies have ACKed everything up to GlobalTarget.Index
 	proxies     []xds.Report
-	pods        []string // the ready pods, if the fleet is provisioned
+	readyPods   []string // the ready pods, if the fleet is provisioned
 	provisioned bool     // Fleetgate runs the Gateway's Envoys, and so knows all of them.
-	// behindService means that the status considers whether the fleet's Service hides client addresses. This requires a
-	// provisioned fleet and the format level format.ClientAddresses.
-	behindService bool
-	skipped       bool // The cluster is paused or completely drained, so no rollout waits for it.
-	// otherPolicyBlamed means that another policy is blamed first if Envoy rejects the xDS resource that all global
-	// policies share.
+	// behindService means that the policy's status takes into account whether the fleet's Service hides client
+	// addresses. It is set if the fleet is provisioned and the group's format level is at least format.ClientAddresses.
+	behindService  bool
+	clusterSkipped bool // The cluster is paused or completely drained, so no rollout waits for it.
+	// otherPolicyBlamed means that a rejection by Envoy is attributed to another policy. All global policies share one
+	// xDS resource, so a rejection does not tell which of them is at fault.
 	otherPolicyBlamed bool
 }
 
-// isSubjectTo reports whether a policy version selects the Gateway and has a check for its listeners. p may be nil.
+// isSubjectTo reports whether a policy version selects the Gateway, and can check its traffic: either the Gateway
+// serves HTTP, or the policy has address rules. p may be nil.
 func (g gateway) isSubjectTo(p *record.GlobalPolicy) bool {
 	return g.IsSelectedBy(p) && (g.HTTP || p.Attached.Guard.Addresses != nil)
 }
@@ -46,8 +47,8 @@ func (g gateway) policyRejection(p xds.Report) *xds.Rejection {
 	return nil
 }
 
-// describeRejection describes the first proxy's rejection of the global policies. It returns "" if no proxy rejects
-// them.
+// describeRejection finds the first proxy that rejects the global policies, and describes its rejection. It returns ""
+// if there is none.
 func (g gateway) describeRejection() string {
 	for _, p := range g.proxies {
 		if r := g.policyRejection(p); r != nil {
@@ -58,40 +59,42 @@ func (g gateway) describeRejection() string {
 	return ""
 }
 
-func mayCarryPolicies(r xds.Rejection) bool {
+func rejectionMayAffectPolicies(r xds.Rejection) bool {
 	return r.Name == envoy.GlobalFilter || r.Type == resource.URLs[resource.Listener] ||
 		r.Type == resource.URLs[resource.Route]
 }
 
-// isCounted reports whether g.acks may include a proxy. The report of a deleted pod lingers for a while.
-func (g gateway) isCounted(p xds.Report) bool {
-	return !g.provisioned || slices.Contains(g.pods, p.Proxy)
+// isCountedInAcks reports whether g.acks may include a proxy. In a provisioned fleet only ready pods are counted, while
+// g.proxies still holds the report of a deleted pod for a while.
+func (g gateway) isCountedInAcks(p xds.Report) bool {
+	return !g.provisioned || slices.Contains(g.readyPods, p.Proxy)
 }
 
 // describeLag says why some proxies are not up to date.
 func (g gateway) describeLag() string {
 	for _, p := range g.proxies {
-		if at := slices.IndexFunc(p.Rejected, mayCarryPolicies); at >= 0 && g.isCounted(p) {
+		if at := slices.IndexFunc(p.Rejected, rejectionMayAffectPolicies); at >= 0 && g.isCountedInAcks(p) {
 			return fmt.Sprintf("Envoy %s rejects %s, which may carry it", p.Name(), p.Rejected[at].Name)
 		}
 	}
-	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.upToDateProxies(), g.acks.Counted)
+	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.countUpToDateProxies(), g.acks.Counted)
 }
 
-// upToDateProxies returns the number of proxies that run the configuration that they are served. It subtracts proxies
-// with rejections, because a proxy's ACKed index advances past a rejected resource.
-func (g gateway) upToDateProxies() int {
+// countUpToDateProxies returns the number of proxies that run the current global policies. It subtracts the proxies
+// that reject a resource that may contain them, because a proxy's ACKed index advances even past a rejected resource.
+func (g gateway) countUpToDateProxies() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
-		if g.isCounted(p) && slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
+		if g.isCountedInAcks(p) && slices.ContainsFunc(p.Rejected, rejectionMayAffectPolicies) {
 			n--
 		}
 	}
 	return max(n, 0)
 }
 
-// describeCrash describes an Envoy crash since the current rollout stage began, or returns "" if there is none. If a
-// proxy's crashes were not counted when the stage began, the timestamps from its pod decide.
+// describeCrash describes an Envoy crash since the current rollout stage began, or returns "" if there is none. It
+// compares each proxy's crash count with the count that r recorded when the stage began. If r has no count for a proxy,
+// it uses the crash times that the proxy's pod reports.
 func (g gateway) describeCrash(r *record.GlobalRollout) string {
 	for _, p := range g.proxies {
 		before, counted := r.Crashes[proxyKey(p)]
@@ -102,9 +105,9 @@ func (g gateway) describeCrash(r *record.GlobalRollout) string {
 	return ""
 }
 
-// hasLostProxy reports whether one of the listed proxies has disconnected. A proxy reports a crash only after it
-// reconnects.
-func (g gateway) hasLostProxy(listed map[string]int) bool {
+// hasDisconnectedProxy reports whether a proxy whose proxyKey is in listed has disconnected. Such a proxy may have
+// crashed, since a proxy reports a crash only after it reconnects.
+func (g gateway) hasDisconnectedProxy(listed map[string]int) bool {
 	return slices.ContainsFunc(g.proxies, func(p xds.Report) bool {
 		_, watched := listed[proxyKey(p)]
 		return watched && !p.Connected

@@ -1,6 +1,6 @@
-// Package globals rolls out global AccessPolicies one cluster at a time, and reports where they are enforced. Each
-// cluster's turn is one stage of the rollout. A rollout's record holds all its state, so a new leader only has to
-// repeat the wait of the current stage.
+// Package globals rolls out global AccessPolicies one cluster at a time, and reports where they are enforced. Updating
+// one cluster is one stage of the rollout. A stage ends when its proxies have run the new version for the policy's soak
+// time. All other state of a rollout is in the store, so a new leader only has to restart that wait.
 package globals
 
 import (
@@ -22,13 +22,13 @@ import (
 // maxPolicies limits the number of global policies, because every request may have to pass the filters of all of them.
 const maxPolicies = 32
 
-// These intervals say how often the leader checks the proxies.
+// How often the leader checks the proxies: just after a stage has begun, while any global policy exists, and otherwise.
 const (
-	rollingInterval  = 100 * time.Millisecond
-	enforcedInterval = time.Second
-	idleInterval     = 10 * time.Second
+	fastPollInterval   = 100 * time.Millisecond
+	normalPollInterval = time.Second
+	idlePollInterval   = 10 * time.Second
 
-	fastPollPeriod = 3 * time.Second // how long rollingInterval applies after a stage begins
+	fastPollPeriod = 3 * time.Second // how long fastPollInterval applies after a stage begins
 )
 
 // Pipeline is the subset of serving.Pipeline that a Controller uses.
@@ -57,21 +57,23 @@ type Term struct {
 	propose    func(context.Context, store.Command) (store.Result, error)
 	hasReports func() bool
 
-	// homeUnread means that the home cluster had not been read at the last check, as in a new or restored group. Its
-	// policies then go to all clusters at once, since the proxies may be enforcing them already.
-	homeUnread   bool
-	settledSince map[string]time.Time  // by policy: since when its rollout has been settled (see isSettled)
-	lastStatuses map[record.Key]string // the last status message of each policy
-	lastQueued   time.Time             // when the statuses were last queued
+	// homeClusterUnread means that the home cluster, which holds the global policies, had not been read at the last
+	// check, as in a new or restored group. Its policies are then applied to all clusters at once, since the proxies
+	// may be enforcing them already.
+	homeClusterUnread bool
+	settledSince      map[string]time.Time  // by policy name: since when isSettled has been true
+	lastStatuses      map[record.Key]string // the last status message of each policy
+	lastQueued        time.Time             // when the statuses were last queued
 }
 
-// NewTerm returns the Term of a new leader. It must be called before the leader assigns shards. hasReports reports
-// whether every live replica has reported its proxies.
+// NewTerm returns the Term of a new leader. It must be called before the leader assigns shards, so that it sees whether
+// the home cluster was already read before this term. hasReports returns true once every live replica has reported its
+// proxies.
 func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store.Result, error),
 	hasReports func() bool) *Term {
 	home := c.Home()
-	complete, _ := c.Store.IsComplete(home.Cluster) // A store that cannot be read stops the replica.
-	return &Term{Controller: c, propose: propose, hasReports: hasReports, homeUnread: home.Cluster != "" && !complete,
+	complete, _ := c.Store.IsComplete(home.Cluster) // Ignore the error: a store failure stops the replica anyway.
+	return &Term{Controller: c, propose: propose, hasReports: hasReports, homeClusterUnread: home.Cluster != "" && !complete,
 		settledSince: map[string]time.Time{}}
 }
 
@@ -108,7 +110,7 @@ func affectsRollouts(e store.Event, home Home) bool {
 // reconcile advances the rollout of each policy by one step, and returns how long to wait until the next call.
 func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause time.Duration) {
 	caughtUp, statuses := t.Pipeline.IsComplete(home.Cluster), map[record.Key]string{}
-	pause = idleInterval
+	pause = idlePollInterval
 	for _, name := range t.policyNames(home) {
 		p := t.observePolicy(home, name)
 		if next := t.nextRollout(p, now); next != p.rollout {
@@ -117,20 +119,20 @@ func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause t
 				t.Log.Warn("the rollout of a global policy cannot be written, retrying", "policy", name, "err", err)
 			}
 		}
-		statuses[p.source.key], pause = p.describe(now).message, min(pause, enforcedInterval)
+		statuses[p.source.key], pause = p.describe(now).message, min(pause, normalPollInterval)
 		if p.rollout != nil && now.Before(time.Unix(p.rollout.Since, 0).Add(fastPollPeriod)) {
-			pause = rollingInterval
+			pause = fastPollInterval
 		}
 	}
 	t.queueStatuses(statuses, now)
-	t.homeUnread = t.homeUnread && !caughtUp
+	t.homeClusterUnread = t.homeClusterUnread && !caughtUp
 	return pause
 }
 
-// queueStatuses queues status updates if a status has changed. It also queues them periodically, since the status
-// writer may have seen a transient state between two checks.
+// queueStatuses queues the status updates of all global policies if a status message has changed. It also queues them
+// periodically, because the status writer may have written a short-lived state that this loop never saw.
 func (t *Term) queueStatuses(statuses map[record.Key]string, now time.Time) {
-	if !maps.Equal(statuses, t.lastStatuses) || len(statuses) > 0 && now.Sub(t.lastQueued) > idleInterval {
+	if !maps.Equal(statuses, t.lastStatuses) || len(statuses) > 0 && now.Sub(t.lastQueued) > idlePollInterval {
 		t.Touch(slices.AppendSeq(slices.Collect(maps.Keys(statuses)), maps.Keys(t.lastStatuses)))
 		t.lastStatuses, t.lastQueued = statuses, now
 	}
@@ -143,7 +145,7 @@ func (t *Term) nextRollout(p policy, now time.Time) *record.GlobalRollout {
 	case wanted == nil || r == nil && p.atPolicyLimit:
 		return nil
 	case r == nil || wanted.ID != r.Newest.ID || p.source.key != r.Source:
-		return beginRollout(r, p.source, p.gateways, t.Order, wanted.Emergency || t.homeUnread)
+		return beginRollout(r, p.source, p.gateways, t.Order, wanted.Emergency || t.homeClusterUnread)
 	case isFinished(r) || !t.hasReports():
 		return r
 	}

@@ -152,7 +152,7 @@ func TestEndAndUnknown(t *testing.T) {
 
 func TestANewGroupGivesNoTurns(t *testing.T) {
 	w := newWorld(t, "a", "b")
-	w.term.homeUnread = true
+	w.term.homeClusterUnread = true
 	w.save(home, "p", blocking("/one", ""))
 	w.step(0)
 	w.blocks("/one", "a b")
@@ -178,13 +178,13 @@ func TestStatusNamesWhatIsOpen(t *testing.T) {
 
 func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {
 	rejected := []xds.Rejection{{Type: resource.URLs[resource.Listener]}}
-	g := gateway{provisioned: true, pods: []string{"ready"}, proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
+	g := gateway{provisioned: true, readyPods: []string{"ready"}, proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
 	g.acks.Counted, g.acks.Acked = 1, 1
-	if got := g.upToDateProxies(); got != 1 {
+	if got := g.countUpToDateProxies(); got != 1 {
 		t.Errorf("beside a deleted pod, %d of 1 Envoys are current", got)
 	}
 	g.proxies[0].Proxy = "ready"
-	if g.upToDateProxies() != 0 {
+	if g.countUpToDateProxies() != 0 {
 		t.Error("a ready pod that rejects a listener is current")
 	}
 }

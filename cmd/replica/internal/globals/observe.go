@@ -15,7 +15,7 @@ func (c *Controller) policyNames(home Home) []string {
 	state := c.Pipeline.Assembled()
 	names := state.GlobalNames()
 	for _, k := range state.PoliciesOf(home.Cluster, home.Namespace) {
-		if name, ok := home.PolicyName(k); ok && readSource(state, k).valid != nil && !slices.Contains(names, name) {
+		if name, ok := home.PolicyName(k); ok && readSource(state, k).validVersion != nil && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -34,7 +34,8 @@ type policy struct {
 }
 
 func (c *Controller) observePolicy(home Home, name string) policy {
-	// Check this first, so that a cluster that counts as complete is also complete in the state read below.
+	// List the incomplete clusters before reading the assembled state, so that the state has all records of every other
+	// cluster.
 	unread := serving.IncompleteClusters(c.Store, c.Pipeline.IsComplete)
 	state := c.Pipeline.Assembled()
 	r, index, targets := state.GlobalRollout(name)
@@ -43,9 +44,9 @@ func (c *Controller) observePolicy(home Home, name string) policy {
 	if r == nil {
 		return p
 	}
-	if p.source.valid == nil && p.source.key != r.Source {
-		// This leader reads global policies from another namespace. The version stays in force while its object exists,
-		// but edits are ignored.
+	if p.source.validVersion == nil && p.source.key != r.Source {
+		// The rollout began from an AccessPolicy in another namespace than this leader's home namespace. Its version
+		// stays in force while that AccessPolicy exists, but edits of it are ignored.
 		p.source = policySource{key: r.Source, withdrawn: readSource(state, r.Source).withdrawn, homeMoved: true}
 	}
 	// An object that is missing from an unread cluster may still exist.
@@ -54,7 +55,7 @@ func (c *Controller) observePolicy(home Home, name string) policy {
 		entry, _ := c.Store.Cluster(cluster)
 		return !assemble.SelectsCluster(&r.Newest, cluster, entry.Labels)
 	})
-	p.assignBlame(state)
+	p.attributeRejections(state)
 	return p
 }
 
@@ -62,12 +63,13 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 	for _, target := range targets {
 		entry, _ := c.Store.Cluster(target.Cluster)
 		fleet, _ := c.Store.Fleet(target.Fleet)
-		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned, pods: fleet.Proxies,
-			acks: c.Converged(target.Fleet, target.Index, record.Key{}), skipped: entry.Paused || entry.Drained == 100,
+		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned, readyPods: fleet.Proxies,
+			acks: c.Converged(target.Fleet, target.Index, record.Key{}), clusterSkipped: entry.Paused || entry.Drained == 100,
 			behindService: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}
 	proxies := map[string][]xds.Report{}
-	// Read the reports last, so that they include every rejection that the ACKed indexes have skipped.
+	// Read the proxies' reports after their ACK counts. An ACKed index advances past a rejected resource, and in this
+	// order the reports include every such rejection.
 	for _, r := range c.Reports() {
 		proxies[r.Fleet] = append(proxies[r.Fleet], r)
 	}
@@ -77,9 +79,10 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 	return out
 }
 
-// assignBlame sets gateway.otherPolicyBlamed, if a proxy has rejected the global policies. Emergency policies are
+// attributeRejections decides whether a proxy's rejection of the global policies is attributed to another policy than
+// p, and sets gateway.otherPolicyBlamed. Among the policies being rolled out to a Gateway, emergency policies are
 // blamed last. Otherwise the most recently changed policy is blamed first.
-func (p *policy) assignBlame(state *assemble.State) {
+func (p *policy) attributeRejections(state *assemble.State) {
 	if !slices.ContainsFunc(p.gateways, func(g gateway) bool { return g.describeRejection() != "" }) {
 		return
 	}
@@ -93,7 +96,7 @@ func (p *policy) assignBlame(state *assemble.State) {
 			first = urgent
 		}
 		for i, g := range p.gateways {
-			if first && runsNewVersion(other, g) {
+			if first && isTryingNewVersion(other, g) {
 				p.gateways[i].otherPolicyBlamed = true
 			}
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Preview returns the rollout records that would result from the changed records in newer, once the rollouts have
-// finished. In both maps, nil means a deletion. The planner uses it.
+// Preview returns the rollout records as they would be after the changed records in newer are applied and their
+// rollouts have finished. In newer and in the result, a nil value means a deleted record. The planner uses it.
 func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Content,
 	now time.Time) (map[record.Key]*record.Content, error) {
 	out := map[record.Key]*record.Content{}
@@ -33,7 +33,7 @@ func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Conte
 				return nil, err
 			}
 			out[key] = new(record.NewContent(payload, nil))
-		} else if (content == nil || s.withdrawn || s.valid != nil) && live.Hash(key) != "" {
+		} else if (content == nil || s.withdrawn || s.validVersion != nil) && live.Hash(key) != "" {
 			out[key] = nil
 		}
 	}
@@ -50,14 +50,14 @@ func PredictStatus(home Home, order []string, state *assemble.State, k record.Ke
 		return reasonNotAllowed, home.MisplacedMessage()
 	}
 	p := policy{source: readSource(state, k), atPolicyLimit: len(state.GlobalNames()) > maxPolicies}
-	wanted := p.source.valid
-	if p.source.lostGlobal {
-		return reasonInvalid, lostGlobalMessage
+	wanted := p.source.validVersion
+	if p.source.globalFieldMissing {
+		return reasonInvalid, globalFieldMissingMessage
 	}
 	if wanted == nil {
 		return "", ""
 	}
-	if p.atPolicyLimit || hasEnded(wanted, now) {
+	if p.atPolicyLimit || hasExpired(wanted, now) {
 		v := p.describe(now)
 		return v.reason, v.message
 	}

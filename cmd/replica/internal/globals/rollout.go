@@ -13,14 +13,15 @@ import (
 
 // The functions of this file decide the steps of a rollout. They are pure, and leave their arguments unchanged.
 
-// beginRollout returns the initial rollout of a new version, in which each fleet still runs its previous version. old
-// may be nil or unfinished. Only clusters in which the version changes something get a stage of their own. If atOnce is
-// set, no cluster waits.
+// beginRollout returns the initial state of the rollout of a new policy version, in which each fleet still runs its
+// previous version. old is the previous rollout, which may be nil or unfinished. A cluster gets a stage if the new
+// version changes its checks, or if its stage was in progress in old. If atOnce is set, there are no stages, and all
+// clusters get the new version immediately.
 func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, order []string,
 	atOnce bool) *record.GlobalRollout {
-	r := &record.GlobalRollout{Source: from.key, Newest: *from.valid, Before: map[string]string{"": ""}}
+	r := &record.GlobalRollout{Source: from.key, Newest: *from.validVersion, Before: map[string]string{"": ""}}
 	if old != nil {
-		keepVersions(r, old, all)
+		copyRunningVersions(r, old, all)
 	}
 	for _, g := range all {
 		unproven := old != nil && currentCluster(old) == g.Cluster
@@ -33,8 +34,8 @@ func beginRollout(old *record.GlobalRollout, from policySource, all []gateway, o
 	return r
 }
 
-// keepVersions records in r the version that each fleet runs under the previous rollout.
-func keepVersions(r, old *record.GlobalRollout, all []gateway) {
+// copyRunningVersions records in r the version that each fleet runs under the previous rollout.
+func copyRunningVersions(r, old *record.GlobalRollout, all []gateway) {
 	keep := func(cluster, fleet string, p *record.GlobalPolicy) {
 		if idOf(r.VersionBefore(cluster, fleet)) == idOf(p) {
 			return
@@ -85,22 +86,24 @@ func sameChecks(a, b *record.GlobalPolicy, g gateway) bool {
 	return slices.EqualFunc(a.Filters, b.Filters, bytes.Equal)
 }
 
-// runsNewVersion reports whether an unfinished rollout serves a Gateway a changed version, which can still be reverted.
-func runsNewVersion(r *record.GlobalRollout, g gateway) bool {
+// isTryingNewVersion reports whether a Gateway is trying out the newest version: the rollout is unfinished, has given
+// the Gateway changed checks, and has not reverted them.
+func isTryingNewVersion(r *record.GlobalRollout, g gateway) bool {
 	return !isFinished(r) && r.Failed[g.Fleet] == "" && !slices.Contains(r.Waiting, g.Cluster) && changesChecks(r, g)
 }
 
-// crashGracePeriod is how long after a stage's soak time a crash in an earlier cluster still counts against the policy.
+// crashGracePeriod extends the soak time of the current stage. Until both have passed since the stage began, a crash in
+// the cluster of an earlier stage is still blamed on the policy.
 const crashGracePeriod = 2 * time.Minute
 
-// failedFleets returns the fleets that must revert to their earlier version, with the reasons. A crash counts only in a
-// cluster whose stage has begun. An emergency rollout has no stages, and there the attack is the more likely cause of a
-// crash.
+// failedFleets returns the fleets that must revert to their earlier version, with the reasons. A crash is blamed on the
+// policy only in a cluster whose stage has begun. An emergency rollout has no stages, so no crash reverts it: the
+// attack that the policy is meant to stop is the more likely cause.
 func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[string]string {
 	out, halted := map[string]string{}, isStopped(r, all)
 	recent := now.Before(time.Unix(r.Since, 0).Add(r.Newest.Soak + crashGracePeriod))
 	for _, g := range all {
-		why, trying := r.Failed[g.Fleet], runsNewVersion(r, g)
+		why, trying := r.Failed[g.Fleet], isTryingNewVersion(r, g)
 		if trying && !g.otherPolicyBlamed {
 			why = g.describeRejection()
 		}
@@ -116,11 +119,11 @@ func failedFleets(r *record.GlobalRollout, all []gateway, now time.Time) map[str
 
 // isStopped reports whether a fleet has failed in a cluster that is not skipped.
 func isStopped(r *record.GlobalRollout, all []gateway) bool {
-	return slices.ContainsFunc(all, func(g gateway) bool { return r.Failed[g.Fleet] != "" && !g.skipped })
+	return slices.ContainsFunc(all, func(g gateway) bool { return r.Failed[g.Fleet] != "" && !g.clusterSkipped })
 }
 
-// isSettled reports whether all proxies in the current stage run the newest version. A rollout without stages considers
-// all proxies.
+// isSettled reports whether all proxies in the current stage's cluster run the newest version. For a rollout without
+// stages, it checks the proxies of all clusters.
 func isSettled(r *record.GlobalRollout, all []gateway) bool {
 	turn := currentCluster(r)
 	if turn == "" && len(r.Waiting) > 0 {
@@ -129,13 +132,13 @@ func isSettled(r *record.GlobalRollout, all []gateway) bool {
 	return !isStopped(r, all) && !slices.ContainsFunc(all, func(g gateway) bool {
 		concerned := turn == g.Cluster && g.isSubjectTo(&r.Newest) ||
 			cmp.Or(turn, g.Cluster) == g.Cluster && changesChecks(r, g)
-		return concerned && !g.skipped && !g.Outdated &&
-			(g.acks.Early || g.upToDateProxies() < g.acks.Counted || g.hasLostProxy(r.Crashes))
+		return concerned && !g.clusterSkipped && !g.Outdated &&
+			(g.acks.Early || g.countUpToDateProxies() < g.acks.Counted || g.hasDisconnectedProxy(r.Crashes))
 	})
 }
 
 // advanceRollout returns the next state of an unfinished rollout, or r if the rollout cannot advance yet. soaked means
-// that the rollout has been settled for its soak time.
+// that isSettled has been true for the policy's whole soak time.
 func advanceRollout(r *record.GlobalRollout, all []gateway, now time.Time, soaked bool) *record.GlobalRollout {
 	next := *r
 	next.Failed = failedFleets(r, all, now)
@@ -157,8 +160,8 @@ func advanceRollout(r *record.GlobalRollout, all []gateway, now time.Time, soake
 	return &next
 }
 
-// countCrashes returns record.GlobalRollout.Crashes for a new stage. Comparing counts avoids relying on the pods'
-// clocks.
+// countCrashes returns each proxy's crash count at the start of a stage, for record.GlobalRollout.Crashes. A higher
+// count later reveals a new crash, without relying on the pods' clocks.
 func countCrashes(r *record.GlobalRollout, all []gateway) map[string]int {
 	out := map[string]int{}
 	for _, g := range all {

@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Home is the only namespace whose AccessPolicies may be global. The zero value means that the namespace is unknown.
+// Home names the only namespace, and its cluster, whose AccessPolicies may be global. The zero value means that the
+// namespace is unknown.
 type Home struct{ Cluster, Namespace string }
 
 // ParseHome parses text of the form CLUSTER/NAMESPACE.
@@ -49,16 +50,16 @@ func (h Home) MisplacedMessage() string {
 		", so this one has no effect: move it there, or replace global with targetRefs"
 }
 
-// policySource describes the AccessPolicy object behind a global policy. If the object is neither valid nor withdrawn,
-// the last good version stays in force.
+// policySource describes the AccessPolicy object that defines a global policy. If the object is neither valid nor
+// withdrawn, the last valid version stays in force.
 type policySource struct {
-	key       record.Key
-	valid     *record.GlobalPolicy
-	withdrawn bool // The object is deleted, or is now a valid policy with targetRefs.
-	// lostGlobal means that the object has neither spec.global nor targetRefs. This happens when a user deletes the
+	key          record.Key
+	validVersion *record.GlobalPolicy
+	withdrawn    bool // The object is deleted, or is now a valid policy with targetRefs.
+	// globalFieldMissing means that the object has neither spec.global nor targetRefs. This happens when a user deletes the
 	// last line under spec.global, because the API server then drops the field.
-	lostGlobal bool
-	homeMoved  bool // Global policies are now read from another namespace.
+	globalFieldMissing bool
+	homeMoved          bool // Global policies are now read from another namespace.
 }
 
 // readSource reads the record of an AccessPolicy, which need not exist.
@@ -76,25 +77,25 @@ func sourceOf(k record.Key, p *record.Policy) policySource {
 	case slices.ContainsFunc(p.Problems, func(q record.Problem) bool { return q.Condition == "Accepted" }):
 	case p.Global == nil:
 		out.withdrawn = len(p.Targets) > 0
-		out.lostGlobal = !out.withdrawn
+		out.globalFieldMissing = !out.withdrawn
 	case p.Global.ID != "":
-		out.valid = p.Global
+		out.validVersion = p.Global
 	}
 	return out
 }
 
 // wantedVersion returns the version that all clusters should eventually run, or nil if there is none. r may be nil.
 func (s policySource) wantedVersion(r *record.GlobalRollout, now time.Time) *record.GlobalPolicy {
-	p := s.valid
+	p := s.validVersion
 	if p == nil && r != nil && !s.withdrawn {
 		p = &r.Newest
 	}
-	if p == nil || hasEnded(p, now) {
+	if p == nil || hasExpired(p, now) {
 		return nil
 	}
 	return p
 }
 
-func hasEnded(p *record.GlobalPolicy, now time.Time) bool {
+func hasExpired(p *record.GlobalPolicy, now time.Time) bool {
 	return p.Until != 0 && now.Unix() >= p.Until
 }

@@ -24,13 +24,14 @@ const (
 	reasonNotAllowed = "NotAllowed"
 )
 
-const lostGlobalMessage = "it has lost the field global (write global: {}, or delete the policy to end it)"
+const globalFieldMissingMessage = "it has lost the field global (write global: {}, or delete the policy to end it)"
 
-// verdict is the reason and message of the Programmed condition, or of one unprotected Gateway.
+// verdict is a reason with a message. It explains either a policy's Programmed condition, or why one Gateway is
+// unprotected.
 type verdict struct{ reason, message string }
 
-// Complete adds the condition Programmed to the status of a global policy, and returns any other status unchanged. Only
-// the leader knows all proxies.
+// Complete adds the condition Programmed to the status of a global policy, and returns any other status unchanged. The
+// result is accurate only on the leader, because only the leader knows all proxies.
 func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
 	if !s.Global {
 		return s
@@ -63,9 +64,9 @@ func (c *Controller) RollsOut(k record.Key, s assemble.PolicyStatus) bool {
 
 // describe returns the policy's Programmed condition, which says whether all selected Gateways are protected.
 func (p policy) describe(now time.Time) verdict {
-	valid, r := p.source.valid, p.rollout
+	valid, r := p.source.validVersion, p.rollout
 	switch {
-	case valid != nil && hasEnded(valid, now):
+	case valid != nil && hasExpired(valid, now):
 		return verdict{reasonExpired, "it ended at " + formatExpiry(valid) + ": delete it, or change global.until"}
 	case valid == nil && r == nil:
 		return verdict{reasonInvalid, "it is invalid, and no version of it is in force"}
@@ -75,17 +76,17 @@ func (p policy) describe(now time.Time) verdict {
 	case p.source.withdrawn || valid != nil && (r == nil || valid.ID != r.Newest.ID):
 		return verdict{reasonPending, "the leader has not begun to roll this version out"}
 	case p.source.homeMoved:
-		return p.describeLastGood(reasonNotAllowed, "global policies no longer count in this namespace")
-	case p.source.lostGlobal:
-		return p.describeLastGood(reasonInvalid, lostGlobalMessage)
+		return p.describeLastValidVersion(reasonNotAllowed, "global policies no longer count in this namespace")
+	case p.source.globalFieldMissing:
+		return p.describeLastValidVersion(reasonInvalid, globalFieldMissingMessage)
 	case valid == nil:
-		return p.describeLastGood(reasonInvalid, "this version is invalid")
+		return p.describeLastValidVersion(reasonInvalid, "this version is invalid")
 	}
 	return p.describeProgress()
 }
 
-// describeLastGood describes a policy whose last good version is in force.
-func (p policy) describeLastGood(reason, why string) verdict {
+// describeLastValidVersion describes a policy whose last good version is in force.
+func (p policy) describeLastValidVersion(reason, why string) verdict {
 	return verdict{reason, fmt.Sprintf("%s, so generation %d stays: %s", why, p.rollout.Newest.Attached.Policy.Generation,
 		p.describeProgress().message)}
 }
@@ -96,21 +97,21 @@ func formatExpiry(p *record.GlobalPolicy) string {
 
 // coverage counts the clusters, Gateways and Envoys that the newest version of a policy protects.
 type coverage struct {
-	// clusters has each cluster with a selected Gateway. The value says whether all selected Gateways in the cluster
-	// are protected.
+	// clusters has an entry for each cluster with a Gateway that the policy selects. The value says whether all such
+	// Gateways in the cluster are protected.
 	clusters                map[string]bool
 	protectedEnvoys, envoys int
 	unselectedGateways      int       // Gateways to which the policy does not apply
 	rewritingRoutes         int       // routes of the selected Gateways that rewrite paths
-	eastWest                []string  // Gateways with an east-west listener that the policy's selectors match
-	gaps                    []verdict // why Gateways are unprotected, most severe first
+	eastWestGateways        []string  // Gateways with an east-west listener that the policy's selectors match
+	unprotectedReasons      []verdict // why Gateways are unprotected, most severe first
 }
 
 func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
 	c := coverage{clusters: map[string]bool{}}
 	for _, g := range all {
 		if g.EastWest && g.IsSelectedBy(&r.Newest) {
-			c.eastWest = append(c.eastWest, g.Fleet)
+			c.eastWestGateways = append(c.eastWestGateways, g.Fleet)
 		}
 		if !g.isSubjectTo(&r.Newest) && r.Failed[g.Fleet] == "" {
 			c.unselectedGateways++
@@ -122,18 +123,19 @@ func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
 		whole, seen := c.clusters[g.Cluster]
 		c.clusters[g.Cluster] = (whole || !seen) && why == nil
 		if why != nil && why.message != "" {
-			c.gaps = append(c.gaps, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
+			c.unprotectedReasons = append(c.unprotectedReasons, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
 		}
 	}
 	gravity := []string{reasonStopped, record.ReasonNotEnforced, reasonPending}
-	slices.SortStableFunc(c.gaps, func(a, b verdict) int {
+	slices.SortStableFunc(c.unprotectedReasons, func(a, b verdict) int {
 		return slices.Index(gravity, a.reason) - slices.Index(gravity, b.reason)
 	})
 	return c
 }
 
-// protectedEnvoys returns how many Envoys of a Gateway run the newest version, and why the Gateway is not fully
-// protected. why is nil if the Gateway is protected, and has no message if the Gateway only waits for its stage.
+// protectedEnvoys returns how many Envoys of a Gateway enforce the newest version, and the reason if the Gateway is not
+// fully protected. The reason is nil if the Gateway is protected. It has no message if the Gateway only waits for its
+// cluster's stage.
 func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 	wrongInput := g.WrongInput(r.Newest.Attached.Guard, g.behindService)
 	switch rejection := g.describeRejection(); {
@@ -144,11 +146,11 @@ func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdi
 	case g.Outdated:
 		return 0, &verdict{record.ReasonNotEnforced, "its Envoys run an earlier version of it: see its status"}
 	case rejection != "":
-		return g.upToDateProxies(), &verdict{record.ReasonNotEnforced, rejection}
+		return g.countUpToDateProxies(), &verdict{record.ReasonNotEnforced, rejection}
 	case g.acks.Counted == 0 && !g.provisioned:
 		return 0, &verdict{reasonPending, "none of its Envoys is connected"}
-	case g.upToDateProxies() < g.acks.Counted:
-		return g.upToDateProxies(), &verdict{reasonPending, g.describeLag()}
+	case g.countUpToDateProxies() < g.acks.Counted:
+		return g.countUpToDateProxies(), &verdict{reasonPending, g.describeLag()}
 	case wrongInput != "":
 		return 0, &verdict{record.ReasonNotEnforced, wrongInput}
 	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
@@ -159,23 +161,24 @@ func protectedEnvoys(r *record.GlobalRollout, g gateway) (envoys int, why *verdi
 	return g.acks.Counted, nil
 }
 
-// describeProgress describes the rollout of a version.
+// describeProgress describes how far the policy's newest version has been rolled out, and which Gateways it does not
+// protect.
 func (p policy) describeProgress() verdict {
 	r, c := p.rollout, measureCoverage(p.rollout, p.gateways)
 	for _, cluster := range p.unreadClusters {
 		c.clusters[cluster] = false
-		c.gaps = append(c.gaps, verdict{reasonPending, "cluster " + cluster + " has not been read yet"})
+		c.unprotectedReasons = append(c.unprotectedReasons, verdict{reasonPending, "cluster " + cluster + " has not been read yet"})
 	}
 	reason, parts := "", []string{c.summary(&r.Newest)}
 	if len(c.clusters) == 0 {
 		parts[0] = "this version applies to no Gateway, so the earlier one is being withdrawn"
 	}
-	if len(c.gaps) > 0 {
+	if len(c.unprotectedReasons) > 0 {
 		var each []string
-		for _, l := range c.gaps {
+		for _, l := range c.unprotectedReasons {
 			each = append(each, l.message)
 		}
-		reason, parts = c.gaps[0].reason, append(parts, "Not protected: "+joinAtMost(each, "; ", 10))
+		reason, parts = c.unprotectedReasons[0].reason, append(parts, "Not protected: "+joinAtMost(each, "; ", 10))
 	}
 	if turn := currentCluster(r); turn != "" {
 		reason, parts = cmp.Or(reason, reasonPending), append(parts, "Cluster "+turn+" has its turn")
@@ -214,8 +217,8 @@ func (c coverage) summary(p *record.GlobalPolicy) string {
 	if h := p.Attached.Guard.Headers; h != nil && len(h.Reads) > 0 {
 		text += ". It sees headers as clients send them, before authentication sets any"
 	}
-	if len(c.eastWest) > 0 {
-		text += ". It does not apply to the east-west listeners of " + joinAtMost(c.eastWest, ", ", 10)
+	if len(c.eastWestGateways) > 0 {
+		text += ". It does not apply to the east-west listeners of " + joinAtMost(c.eastWestGateways, ", ", 10)
 	}
 	return text
 }

@@ -16,10 +16,11 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Edge replicas hold none of the group's keys, but depend on two of them. The CA for traffic between clusters is
-// derived from the seal key, and edge replicas verify the group with the proxy CA.
+// Edge replicas hold none of the group's private keys, but a rotation of two keys affects them. The CA for traffic
+// between clusters is derived from the seal key, and edge replicas verify the group's certificates against the proxy
+// CA.
 
-// The ConfigMap and its entry that edge replicas mount as --group-ca.
+// The name of the ConfigMap that edge replicas mount, and the key in it that --group-ca points to.
 const edgeConfigMap, edgeConfigMapKey = "fleetgate-edge", "group.pem"
 
 // keyNotice tells an edge replica about the keys of the group.
@@ -45,12 +46,12 @@ func (k *Keyring) Notice() []byte {
 type Edge struct {
 	GroupCA   string                                  // GroupCA is the file with the group's CA certificates.
 	Home      func() (*installation.Namespace, error) // Home connects to the namespace of the edge replicas.
-	Connected func() bool                             // Connected reports whether the group feeds this replica.
+	Connected func() bool                             // Connected reports whether the group sends this replica updates.
 	// Credentials returns the credentials of the connected proxies.
 	Credentials func() []xds.Credentials
 
-	notice   atomic.Pointer[keyNotice]
-	writeErr atomic.Pointer[error] // writeErr says why the ConfigMap could not be written.
+	notice            atomic.Pointer[keyNotice]
+	configMapWriteErr atomic.Pointer[error] // configMapWriteErr says why the ConfigMap could not be written.
 }
 
 // TakeNotice decodes and stores a keyNotice that the group has sent.
@@ -72,7 +73,8 @@ func (e *Edge) hasGroupCA(n *keyNotice) bool {
 	return err == nil && bytes.Equal(bytes.TrimSpace(have), bytes.TrimSpace(n.Authority))
 }
 
-// Follow writes the group's CA certificates to the ConfigMap of the edge replicas, where new pods find them too.
+// Follow keeps the group's CA certificates up to date in the ConfigMap that the edge replicas mount, until ctx is done.
+// Both running and new pods read them from there.
 func (e *Edge) Follow(ctx context.Context) error {
 	home, err := e.Home()
 	if err != nil {
@@ -84,15 +86,15 @@ func (e *Edge) Follow(ctx context.Context) error {
 			return
 		}
 		if err := home.SetEntry(ctx, edgeConfigMap, edgeConfigMapKey, string(n.Authority)); err != nil {
-			e.writeErr.Store(&err)
+			e.configMapWriteErr.Store(&err)
 			return
 		}
-		e.writeErr.Store(nil)
+		e.configMapWriteErr.Store(nil)
 	})
 	return nil
 }
 
-// Report returns the report of this edge replica, or nil if no key is being rotated.
+// Report returns this edge replica's keyset.Report as JSON, or nil if no key is being rotated.
 func (e *Edge) Report() []byte {
 	n := e.notice.Load()
 	if n == nil || n.State.Key == "" {
@@ -102,7 +104,7 @@ func (e *Edge) Report() []byte {
 		Proxies: proxyConfirmations(&keyset.Set{State: n.State}, e.Credentials, true)}
 	if !e.hasGroupCA(n) {
 		report.Problem = "its file --group-ca does not hold the group's authorities yet"
-		if err := e.writeErr.Load(); err != nil {
+		if err := e.configMapWriteErr.Load(); err != nil {
 			report.Problem = fmt.Sprintf("%v; apply what fleetgate cluster edge prints", *err)
 		}
 	}

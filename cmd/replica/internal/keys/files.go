@@ -28,16 +28,17 @@ const (
 	EdgeSecretName = "fleetgate-edge-keys" // Edge replicas have keys of their own.
 )
 
-// keyFiles are the files that hold a group's keys: two separate authorities, and the key that seals secrets.
-var keyFiles = []string{"peers-ca.crt", "peers-ca.key", "proxies-ca.crt", "proxies-ca.key", keyset.SealEntry}
+// keyFileNames names the files that hold a group's keys: the peer CA, the proxy CA, and the key that encrypts (seals)
+// secrets.
+var keyFileNames = []string{"peers-ca.crt", "peers-ca.key", "proxies-ca.crt", "proxies-ca.key", keyset.SealEntry}
 
 // Config says where a replica finds its keys.
 type Config struct {
 	// These are the files that the replica reads.
 	SealKeyFile, PeerCA, ProxyCA, ProxyCAKey string
 
-	// Namespace and Secret name the Secret with the keys. Outside of Kubernetes, Namespace is empty, and the other
-	// fields in this block are unused.
+	// Namespace and Secret name the Secret with the keys. Outside of Kubernetes, Namespace is empty, and the fields
+	// from Secret to Request are unused.
 	Namespace, Secret string
 	Home              func() (*installation.Namespace, error) // Home connects to Namespace.
 	Dir               string                                  // Dir holds a copy of the Secret.
@@ -52,9 +53,10 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Obtain makes sure that this replica has the group's keys and its own certificates. The replica that creates the
-// Secret generates the keys, and the other replicas copy them. --keys-dir outlives the container but not the pod, so a
-// restarted container needs no API server.
+// Obtain makes sure that --keys-dir holds the group's keys and this replica's own certificates. It calls fetch only if
+// the keys there are missing or invalid. The replica that creates the Secret generates the keys, and the other replicas
+// copy them. The directory survives a container restart, though not the pod, so a restarted container needs no API
+// server.
 func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[string][]byte, error)) error {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return fmt.Errorf("--keys-dir: %w: mount an emptyDir with medium Memory there", err)
@@ -65,7 +67,7 @@ func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[st
 	if checkKeys(c.Dir) != nil { // The keys are missing or invalid.
 		keys, err := fetch(ctx)
 		if err == nil {
-			err = c.storeKeys(keys)
+			err = c.writeKeyFiles(keys)
 		}
 		if err != nil {
 			return err
@@ -79,8 +81,8 @@ func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[st
 	return c.issueReplicaCerts()
 }
 
-// moveKeysOffVolume moves the keys that earlier versions kept in the data directory to --keys-dir, so that an upgrade
-// needs no API server.
+// moveKeysOffVolume moves the keys from the data directory, where earlier releases kept them, to --keys-dir. An
+// upgraded replica can therefore start without asking the API server for them.
 func (c *Config) moveKeysOffVolume() error {
 	old := filepath.Join(c.DataDir, "keys")
 	if _, err := os.Stat(old); errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +92,7 @@ func (c *Config) moveKeysOffVolume() error {
 		"the group's keys are moved off the data volume; copies of this volume from before today still hold them",
 		"from", old, "to", c.Dir)
 	if checkKeys(c.Dir) != nil && checkKeys(old) == nil {
-		for _, name := range keyFiles {
+		for _, name := range keyFileNames {
 			raw, err := os.ReadFile(filepath.Join(old, name))
 			if err == nil {
 				err = atomicfile.Write(filepath.Join(c.Dir, name), raw, 0o600)
@@ -112,10 +114,10 @@ func checkKeys(dir string) error {
 	return err
 }
 
-// Read reads the copy of the Secret in a directory.
+// Read reads the group's keys from a directory that has one file for each entry of the Secret.
 func Read(dir string) (*keyset.Set, error) {
 	entries := map[string][]byte{}
-	for _, name := range append(slices.Clip(keyFiles), keyset.StateEntry) {
+	for _, name := range append(slices.Clip(keyFileNames), keyset.StateEntry) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err == nil {
 			entries[name] = text
@@ -167,7 +169,7 @@ func Generate() (out map[string][]byte, err error) {
 		return nil, err
 	}
 	out = map[string][]byte{}
-	for _, name := range keyFiles {
+	for _, name := range keyFileNames {
 		if out[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
 			return nil, fmt.Errorf("generating keys: %w", err)
 		}
@@ -175,8 +177,8 @@ func Generate() (out map[string][]byte, err error) {
 	return out, nil
 }
 
-func (c *Config) storeKeys(keys map[string][]byte) error {
-	for _, name := range keyFiles {
+func (c *Config) writeKeyFiles(keys map[string][]byte) error {
+	for _, name := range keyFileNames {
 		if len(keys[name]) == 0 {
 			return fmt.Errorf("Secret %s/%s has no key %s: restore it from a backup; if this group is new, delete "+
 				"it, and a new one is created", c.Namespace, c.Secret, name)
@@ -202,14 +204,14 @@ func (c *Config) issueReplicaCerts() error {
 	if err != nil {
 		return fmt.Errorf("--advertise: %w", err)
 	}
-	// This host is an in-cluster name, even if peers use another name.
+	// Include the admin host, which is reachable inside the cluster even if peers use another name.
 	admin, _, _ := net.SplitHostPort(c.AdminAdvertise)
 	hosts := slices.DeleteFunc([]string{admin, host}, func(h string) bool { return h == "" })
 	return certs.IssueReplica(c.Dir, c.Pod, slices.Compact(hosts)...)
 }
 
-// readFlagFiles reads the keys from the files that the flags name.
-func (c *Config) readFlagFiles() (*keyset.Set, error) {
+// readKeysFromFlagFiles reads the keys from the files that the flags name.
+func (c *Config) readKeysFromFlagFiles() (*keyset.Set, error) {
 	ring, err := seal.Load(c.SealKeyFile)
 	if err != nil {
 		return nil, err
@@ -226,8 +228,8 @@ func (c *Config) readFlagFiles() (*keyset.Set, error) {
 }
 
 // Shared returns all entries of the Secret with the group's keys. Outside of Kubernetes it returns nil, because the
-// admin port does not authenticate callers there. The command line then reads the key files with its user's
-// permissions.
+// admin port does not authenticate callers there, and so must not hand out keys. The CLI then reads the key files
+// itself, with its user's permissions.
 func (c *Config) Shared(ctx context.Context) (map[string][]byte, error) {
 	if c.Namespace == "" {
 		return nil, nil
@@ -239,8 +241,8 @@ func (c *Config) Shared(ctx context.Context) (map[string][]byte, error) {
 	return home.SecretData(ctx, c.Secret)
 }
 
-// ProxyAuthority returns the CA that signs for a pod, given the fingerprints of the CAs that the pod trusts. It reads
-// the files on every call, since a rotation changes them.
+// ProxyAuthority returns the newest proxy CA that a pod trusts, for signing the pod's certificate. trusted holds the
+// fingerprints of the CAs that the pod trusts. It reads the CA files on every call, since a rotation changes them.
 func (c *Config) ProxyAuthority(trusted []string) (*pki.Authority, error) {
 	return pki.OpenNewest(c.ProxyCA, c.ProxyCAKey, func(f string) bool { return slices.Contains(trusted, f) })
 }

@@ -38,7 +38,7 @@ func TestDamagedKeyFileIsFetchedAgain(t *testing.T) {
 	if err := c.Obtain(t.Context(), noAPIServer); err != nil {
 		t.Errorf("a restarted container fetches keys that it already has: %v", err)
 	}
-	for _, name := range keyFiles {
+	for _, name := range keyFileNames {
 		if err := os.Truncate(filepath.Join(c.Dir, name), 0); err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +46,7 @@ func TestDamagedKeyFileIsFetchedAgain(t *testing.T) {
 			t.Errorf("%s is empty: %v", name, err)
 		}
 	}
-	if want := 1 + len(keyFiles); fetches != want {
+	if want := 1 + len(keyFileNames); fetches != want {
 		t.Errorf("the keys were fetched %d times, want %d", fetches, want)
 	}
 }
@@ -65,7 +65,7 @@ func TestDamagedSecretIsReported(t *testing.T) {
 func TestKeysLeaveTheDataVolume(t *testing.T) {
 	c, secret := newHome(t)
 	old := filepath.Join(c.DataDir, "keys")
-	for _, name := range keyFiles {
+	for _, name := range keyFileNames {
 		replicatest.WriteFile(t, filepath.Join(old, name), string(secret[name]))
 	}
 	if err := c.Obtain(t.Context(), noAPIServer); err != nil {

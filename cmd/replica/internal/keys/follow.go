@@ -18,7 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
-// Interval is how often a replica checks for changed keys. During a rotation the leader also pushes them.
+// Interval is how often a replica checks for changed keys. During a rotation, the leader also sends new keys directly.
 const Interval = 5 * time.Second
 
 // Follow keeps the keys of this replica up to date until ctx is done.
@@ -29,8 +29,8 @@ func (k *Keyring) Follow(ctx context.Context) error {
 	return nil
 }
 
-// refresh makes this replica use the keys in its Secret or files. If offered is not nil and may replace the keys in the
-// Secret, refresh first writes offered to the Secret.
+// refresh reloads this replica's keys from its Secret or files. offered is a newer key set from a rotation, or nil. If
+// offered may replace the keys in the Secret, refresh first writes it there.
 func (k *Keyring) refresh(ctx context.Context, offered *keyset.Set) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -41,22 +41,23 @@ func (k *Keyring) refresh(ctx context.Context, offered *keyset.Set) error {
 	if err == nil {
 		err = errors.Join(k.Peers.Problem(), k.Proxies.Problem())
 	}
-	err = errors.Join(err, k.publishAuthority(ctx))
+	err = errors.Join(err, k.publishPeerCA(ctx))
 	state := keyset.Report{Version: k.set.Load().Version}
 	if err != nil {
 		state.Problem = err.Error()
 	}
-	if before := k.state.Swap(&state); err != nil && before.Problem != state.Problem && ctx.Err() == nil {
+	if before := k.lastReport.Swap(&state); err != nil && before.Problem != state.Problem && ctx.Err() == nil {
 		k.cfg.Log.Warn("cannot follow changes of the keys, retrying", "err", err)
 	}
 	return err
 }
 
-// loadKeys returns the keys that this replica should use. See refresh.
+// loadKeys returns the keys in this replica's Secret or files. If offered is not nil and may replace the keys in the
+// Secret, it writes offered to the Secret and returns it.
 func (k *Keyring) loadKeys(ctx context.Context, offered *keyset.Set) (set *keyset.Set, err error) {
 	if !k.cfg.Managed {
-		if set, err = k.cfg.readFlagFiles(); err == nil && set.Version != k.set.Load().Version {
-			err = k.checkRing(set.Ring)
+		if set, err = k.cfg.readKeysFromFlagFiles(); err == nil && set.Version != k.set.Load().Version {
+			err = k.checkRingDecryptsStore(set.Ring)
 		}
 		return set, err
 	}
@@ -73,10 +74,11 @@ func (k *Keyring) loadKeys(ctx context.Context, offered *keyset.Set) (set *keyse
 	return set, err
 }
 
-// switchKeys makes this replica use a new key set. It closes only the connections of proxies whose CA was dropped.
+// switchKeys makes this replica use a new key set. It disconnects only the proxies whose certificates come from a CA
+// that the new set lacks.
 func (k *Keyring) switchKeys(set *keyset.Set) error {
 	if set.Entries != nil {
-		if err := k.cfg.storeKeys(set.Entries); err != nil {
+		if err := k.cfg.writeKeyFiles(set.Entries); err != nil {
 			return err
 		}
 		if err := k.cfg.issueReplicaCerts(); err != nil {
@@ -93,14 +95,14 @@ func (k *Keyring) switchKeys(set *keyset.Set) error {
 		return !set.Has(keyset.Proxies, pki.Fingerprint(ca))
 	})
 	k.set.Store(set)
-	k.changed.Fire()
+	k.setChanged.Fire()
 	k.cfg.Log.Info("the keys have changed", "rotating", set.Key, "phase", set.Phase, "serial", set.Serial)
 	return nil
 }
 
-// publishAuthority writes the CA certificate of the replicas to a ConfigMap, where users and scrapers find it. The
-// caller holds k.mu.
-func (k *Keyring) publishAuthority(ctx context.Context) error {
+// publishPeerCA writes the certificates of the peer CA, which signs for the replicas, to a ConfigMap, where users and
+// metrics scrapers find them. The caller holds k.mu.
+func (k *Keyring) publishPeerCA(ctx context.Context) error {
 	if k.home == nil {
 		return nil
 	}
@@ -116,14 +118,14 @@ func (k *Keyring) publishAuthority(ctx context.Context) error {
 	return nil
 }
 
-// reconnectInterval is how often proxies must reconnect while they have a certificate from the old CA. A reconnection
+// proxyReconnectInterval is how often proxies must reconnect while they have a certificate from the old CA. A reconnection
 // interrupts no traffic, and resends no resource.
-const reconnectInterval = 15 * time.Second
+const proxyReconnectInterval = 15 * time.Second
 
 // ReconnectProxies periodically disconnects proxies during a rotation of the proxy CA, so that they reconnect with
 // their new certificates.
 func (k *Keyring) ReconnectProxies(ctx context.Context) error {
-	loop.Every(ctx, reconnectInterval, func() {
+	loop.Every(ctx, proxyReconnectInterval, func() {
 		if set := k.set.Load(); set.InPhase(keyset.Proxies, keyset.Reissue) {
 			k.Pipeline.Server().Disconnect(func(ca *x509.Certificate) bool { return !isNewProxyCA(set, ca) })
 		}
@@ -131,15 +133,17 @@ func (k *Keyring) ReconnectProxies(ctx context.Context) error {
 	return nil
 }
 
-// isNewProxyCA reports whether ca is the new proxy CA, which the replicas do not use yet.
+// isNewProxyCA reports whether ca is the new proxy CA of a rotation. It applies while the replicas still use the old
+// CA, so that the new one is second in the set.
 func isNewProxyCA(set *keyset.Set, ca *x509.Certificate) bool {
 	return ca != nil && pki.Fingerprint(ca) == set.Keys[keyset.Proxies][1].Fingerprint
 }
 
-// WithFleetBundle runs f until ctx is done, and restarts f whenever the CA bundle that fleets trust changes.
+// WithFleetBundle calls f with the CA bundle that Envoy pods should trust, and lets it run until ctx is done. Whenever
+// the bundle changes, it cancels f and calls it again.
 func (k *Keyring) WithFleetBundle(ctx context.Context, f func(context.Context, []byte)) {
 	for ctx.Err() == nil {
-		changed := k.changed.Wait()
+		changed := k.setChanged.Wait()
 		bundle := k.set.Load().FleetBundle()
 		turn, end := context.WithCancel(ctx)
 		var running sync.WaitGroup
@@ -150,7 +154,7 @@ func (k *Keyring) WithFleetBundle(ctx context.Context, f func(context.Context, [
 			select {
 			case <-ctx.Done():
 			case <-changed:
-				changed = k.changed.Wait()
+				changed = k.setChanged.Wait()
 			}
 		}
 		end()

@@ -26,14 +26,15 @@ type Parts struct {
 // A Keyring holds the keys that a replica uses. They come from the Secret in the replica's own cluster, or from the
 // files that its flags name.
 type Keyring struct {
-	Key *seal.Key // Key seals and opens secrets. Its content is replaced in a rotation.
-	// Parts must be set before any task runs. The store cannot be opened without Key, so Open cannot take them.
+	Key *seal.Key // Key encrypts and decrypts secrets. A rotation updates it in place.
+	// Parts must be set before any background task of the Keyring runs. Open cannot take them as an argument, because
+	// opening the store requires the Key that Open reads.
 	Parts
 
-	cfg     *Config
-	set     atomic.Pointer[keyset.Set]    // set is nil in edge replicas.
-	state   atomic.Pointer[keyset.Report] // state has only Version and Problem.
-	changed group.Signal                  // changed fires when set is replaced.
+	cfg        *Config
+	set        atomic.Pointer[keyset.Set]    // set is nil in edge replicas.
+	lastReport atomic.Pointer[keyset.Report] // state has only Version and Problem.
+	setChanged group.Signal                  // changed fires when set is replaced.
 
 	mu          sync.Mutex              // mu is held while the keys are replaced, and guards the fields below.
 	home        *installation.Namespace // home is nil outside of Kubernetes.
@@ -52,20 +53,20 @@ func Open(cfg *Config) (k *Keyring, err error) {
 	if cfg.Managed {
 		set, err = Read(cfg.Dir)
 	} else {
-		set, err = cfg.readFlagFiles()
+		set, err = cfg.readKeysFromFlagFiles()
 	}
 	if err != nil {
 		return nil, err
 	}
-	k.Key = set.Ring.Split()[0] // Key needs a ring of its own, because a keyset.Set is immutable.
+	k.Key = set.Ring.Split()[0] // Make a separate seal.Key: it changes later, but set.Ring must not.
 	k.Key.Replace(set.Ring)
 	k.set.Store(set)
-	k.state.Store(&keyset.Report{Problem: "it is starting"})
+	k.lastReport.Store(&keyset.Report{Problem: "it is starting"})
 	return k, nil
 }
 
 // OpenOwn returns the Keyring of an edge replica, which has its own seal key. That key never changes while the replica
-// runs, so RenewOwn is the only task of this Keyring.
+// runs, so the only background task to run on this Keyring is RenewOwn.
 func OpenOwn(cfg *Config) (*Keyring, error) {
 	key, err := seal.Load(cfg.SealKeyFile)
 	return &Keyring{Key: key, cfg: cfg}, err
@@ -79,7 +80,8 @@ func (k *Keyring) Fingerprints() (fingerprints []string) {
 	return fingerprints
 }
 
-// Checker returns a function that returns an error if this replica's key cannot decrypt a sealed record of db.
+// Checker returns a check for the records of db. The check fails for a sealed record that this replica's key cannot
+// decrypt.
 func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 	return func(rec *store.Record) error {
 		if rec.Key.Kind != record.KindSecret {
@@ -87,7 +89,7 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 		}
 		var s record.Secret
 		if err := record.Unmarshal(rec.Cur.Payload, &s); err != nil || len(s.Sealed) == 0 {
-			return nil // An undecodable record is set aside, and does not affect other records.
+			return nil // The store sets an undecodable record aside; it does not affect other records.
 		}
 		if _, err := k.Key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !k.awaitsResealing(db) {
 			return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
@@ -98,8 +100,9 @@ func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
 	}
 }
 
-// awaitsResealing reports whether db has yet to apply the log entries that resealed the store. A replica that joined
-// after a rotation may have stopped before those entries, so its values may be sealed with a key that no longer exists.
+// awaitsResealing reports whether db has yet to apply the log entries that re-encrypted its secrets in the last seal
+// key rotation. A replica that joined after the rotation replays older entries first. If it stopped during that replay,
+// its store holds values sealed with a key that no longer exists.
 func (k *Keyring) awaitsResealing(db *store.Store) bool {
 	set := k.set.Load()
 	return set != nil && db.Applied() < set.Resealed

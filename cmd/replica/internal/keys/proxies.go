@@ -6,8 +6,8 @@ import (
 )
 
 // proxyConfirmations returns the connected proxies, and whether each has confirmed the current rotation phase. It
-// returns nil if the phase does not concern proxies. ownAuthority is true in edge replicas, whose proxies do not use
-// the group's CA.
+// returns nil if proxies need not confirm the phase. ownAuthority is true in edge replicas, whose proxies have
+// certificates from the edge replica's CA, not the group's.
 func proxyConfirmations(set *keyset.Set, connected func() []xds.Credentials, ownAuthority bool) (out []keyset.Proxy) {
 	if !set.ConcernsProxies() {
 		return nil
@@ -28,9 +28,9 @@ func (r *Rotator) fleetsToConfirm(set *keyset.Set) map[string][]string {
 		return nil
 	}
 	out := map[string][]string{}
-	for _, name := range r.ring.Pipeline.FleetNames() {
-		if set.Key == keyset.Proxies || r.ring.Pipeline.CrossesClusters(name) {
-			state, _ := r.ring.Store.Fleet(name)
+	for _, name := range r.keyring.Pipeline.FleetNames() {
+		if set.Key == keyset.Proxies || r.keyring.Pipeline.CrossesClusters(name) {
+			state, _ := r.keyring.Store.Fleet(name)
 			out[name] = state.Proxies
 		}
 	}

@@ -15,13 +15,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// resealMark records the log index from which on all values are sealed with the active key of a key set.
-type resealMark struct {
+// resealCompletion records that resealing has finished for one key set: as of the log index, all stored values are
+// sealed with that set's active key.
+type resealCompletion struct {
 	version keyset.Version
 	index   uint64
 }
 
-func (r *Rotator) reset() {
+func (r *Rotator) resetProgress() {
 	r.resealed.Store(nil)
 	r.stepErr.Store(nil)
 }
@@ -42,20 +43,20 @@ func (r *Rotator) resealedAt(v keyset.Version) uint64 {
 	return 0
 }
 
-// resealAll seals all stored values with the key that all replicas now use. It works from the store alone, so member
-// clusters may be paused or unreachable.
+// resealAll re-encrypts all stored values with the seal key that all replicas now use. It needs only the store, so it
+// works even if member clusters are paused or unreachable.
 //
-// Compilers cache the values that they have sealed, and may propose them at any time. resealAll therefore restarts the
-// compilers, which also rejects their proposals in flight. The secrets are resealed before the restart, so the new
-// compilers find nothing to change, and the history gets no entries.
+// Compilers cache values that they have sealed with the old key, and may propose them at any time. resealAll therefore
+// restarts the compilers, which also makes the store reject their proposals in flight. It reseals the secrets before
+// the restart, so that the new compilers find nothing to change, and add no entries to the change history.
 func (r *Rotator) resealAll(ctx context.Context, set *keyset.Set) error {
 	for restarted := false; ; restarted = true {
-		stale, err := r.ring.resealStaleValues(set.Ring)
+		stale, err := r.keyring.resealStaleValues(set.Ring)
 		if err != nil {
 			return err
 		}
 		if restarted && stale.isEmpty() {
-			r.resealed.Store(&resealMark{set.Version, r.ring.Store.Applied()})
+			r.resealed.Store(&resealCompletion{set.Version, r.keyring.Store.Applied()})
 			return nil
 		}
 		for _, c := range stale.commands() {
@@ -79,7 +80,8 @@ type resealedValues struct {
 
 func (s resealedValues) isEmpty() bool { return len(s.secrets)+len(s.clusters) == 0 }
 
-// reseal seals a value with the first key of a ring, if another key of the ring has sealed it.
+// reseal decrypts old with the ring, and encrypts it again with the ring's first key. ok is false if the first key has
+// already sealed it, or if decrypting or encrypting fails.
 func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bool) {
 	plain, err := ring.Open(old, additional)
 	if err != nil {
@@ -108,8 +110,9 @@ func resealSecret(ring *seal.Key, k store.Key, payload []byte) (out []byte, chan
 	return out, true
 }
 
-// resealBatchBytes is the size above which no further secret is added to a log entry.
-const resealBatchBytes = 256 << 10
+// maxResealBatchBytes limits the size of a log entry with resealed secrets. No further secret is added once the entry
+// has reached this size.
+const maxResealBatchBytes = 256 << 10
 
 // commands returns the commands that store the resealed values. The commands skip a value that has changed in the
 // meantime.
@@ -119,7 +122,7 @@ func (s resealedValues) commands() (out []store.Command) {
 	}
 	for rest := s.secrets; len(rest) > 0; {
 		n := 0
-		for size := 0; n < len(rest) && size < resealBatchBytes; n++ {
+		for size := 0; n < len(rest) && size < maxResealBatchBytes; n++ {
 			size += len(rest[n].Cur) + len(rest[n].Prev)
 		}
 		out, rest = append(out, store.Command{Rewrite: &store.RewriteCommand{Records: rest[:n]}}), rest[n:]
@@ -129,8 +132,8 @@ func (s resealedValues) commands() (out []store.Command) {
 
 // restartCompilers restarts all compilers by giving every shard a new epoch.
 func (r *Rotator) restartCompilers(ctx context.Context) error {
-	version, shards := r.ring.Store.Table()
-	epoch := r.ring.Store.Epoch()
+	version, shards := r.keyring.Store.Table()
+	epoch := r.keyring.Store.Epoch()
 	for i := range shards {
 		epoch++
 		shards[i].Epoch = epoch
@@ -146,13 +149,14 @@ func (r *Rotator) restartCompilers(ctx context.Context) error {
 func (r *Rotator) commit(ctx context.Context, c store.Command) (store.Result, error) {
 	res, err := r.group.Propose(ctx, c)
 	if err == nil {
-		err = r.ring.Store.WaitApplied(ctx, res.Index)
+		err = r.keyring.Store.WaitApplied(ctx, res.Index)
 	}
 	return res, err
 }
 
 // resealStaleValues returns replacements for the stored values that are sealed with a key other than the ring's first.
-// It does not store them. The history needs no resealing: it keeps no sealed values, and only routes are rolled back.
+// It does not store them. The change history needs no resealing: it keeps no sealed values, and a rollback restores
+// only routes.
 func (k *Keyring) resealStaleValues(ring *seal.Key) (out resealedValues, err error) {
 	for _, c := range k.Store.Clusters() {
 		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {
@@ -171,8 +175,9 @@ func (k *Keyring) resealStaleValues(ring *seal.Key) (out resealedValues, err err
 	return out, err
 }
 
-// checkRing returns an error if a ring read from a file cannot decrypt every stored value that the current ring can.
-func (k *Keyring) checkRing(ring *seal.Key) error {
+// checkRingDecryptsStore returns an error if the given ring, read from the seal key file, lacks a current key with
+// which stored values are still sealed.
+func (k *Keyring) checkRingDecryptsStore(ring *seal.Key) error {
 	for _, key := range k.Key.Split() {
 		if slices.ContainsFunc(ring.Split(), func(o *seal.Key) bool { return o.Fingerprint() == key.Fingerprint() }) {
 			continue

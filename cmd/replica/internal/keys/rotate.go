@@ -23,8 +23,8 @@ const (
 	RotateCall call.Call[api.RotateKeyRequest, struct{}] = "rotate-key"
 )
 
-// keysCall asks a replica for its report.
-const keysCall call.Call[keysRequest, keysAnswer] = "keys"
+// keyReportCall asks a replica which keys it uses, and can carry a newer key set in either direction.
+const keyReportCall call.Call[keyReportRequest, keyReportResponse] = "keys"
 
 // Group is the subset of *group.Group that a Rotator uses.
 type Group interface {
@@ -33,36 +33,36 @@ type Group interface {
 	Propose(context.Context, store.Command) (store.Result, error)
 }
 
-// A Rotator drives a rotation while its replica leads. It writes each step to the Secret in its own cluster, and sends
-// the step to the other replicas, which update their own Secrets. The Secret holds the whole state, so any leader can
-// continue.
+// A Rotator drives a key rotation while its replica leads. Each step of a rotation is a new key set. The Rotator writes
+// the set to the Secret in its own cluster, and sends it to the other replicas, which update their own Secrets. The
+// Secret holds the whole state of the rotation, so any leader can continue it.
 type Rotator struct {
-	ring  *Keyring
-	group Group
-	feed  *edge.Feed
+	keyring  *Keyring
+	group    Group
+	edgeFeed *edge.Feed
 
 	// The fields below are reset when a leadership term begins.
-	resealed atomic.Pointer[resealMark]
+	resealed atomic.Pointer[resealCompletion]
 	stepErr  atomic.Pointer[error] // stepErr says why the last attempt at a step failed.
 }
 
-// NewRotator returns the Rotator of a member of g. feed is nil if the replica feeds no edge replicas.
+// NewRotator returns the Rotator of a replica in the group g. feed is nil if the replica serves no edge replicas.
 func NewRotator(ring *Keyring, g Group, feed *edge.Feed) *Rotator {
-	return &Rotator{ring: ring, group: g, feed: feed}
+	return &Rotator{keyring: ring, group: g, edgeFeed: feed}
 }
 
 // Handle registers the handlers for calls about keys.
 func (r *Rotator) Handle(m call.Mux) {
-	keysCall.Handle(m, r.report)
-	ListCall.Handle(m, func(ctx context.Context, _ call.Empty) ([]api.Key, error) { return r.list(ctx), nil })
+	keyReportCall.Handle(m, r.handleKeyReport)
+	ListCall.Handle(m, func(ctx context.Context, _ call.Empty) ([]api.Key, error) { return r.listKeys(ctx), nil })
 	RotateCall.HandleAction(m, func(ctx context.Context, q api.RotateKeyRequest) (struct{}, error) {
 		return struct{}{}, r.beginRotation(ctx, q)
 	})
 }
 
-// list describes the group's keys. It runs on the leader.
-func (r *Rotator) list(ctx context.Context) (out []api.Key) {
-	set := r.ring.set.Load()
+// listKeys describes the group's keys. It runs on the leader.
+func (r *Rotator) listKeys(ctx context.Context) (out []api.Key) {
+	set := r.keyring.set.Load()
 	for _, name := range keyset.Names {
 		used := set.Keys[name][0]
 		k := api.Key{Name: string(name), Fingerprint: used.Fingerprint, Created: admin.UnixTime(used.Created),
@@ -82,15 +82,15 @@ func (r *Rotator) list(ctx context.Context) (out []api.Key) {
 	return out
 }
 
-var errRotationLevel = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and " +
+var errFormatTooOldToRotate = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and " +
 	"cannot follow a rotation: run fleetgate upgrade finish first")
 
 // beginRotation takes the first step of a rotation. It runs on the leader.
 func (r *Rotator) beginRotation(ctx context.Context, q api.RotateKeyRequest) error {
-	set, name := r.ring.set.Load(), keyset.Name(q.Name)
+	set, name := r.keyring.set.Load(), keyset.Name(q.Name)
 	switch {
-	case r.ring.Store.Level() < format.Rotating:
-		return errRotationLevel
+	case r.keyring.Store.Level() < format.Rotating:
+		return errFormatTooOldToRotate
 	case set.Entries == nil:
 		return errors.New("these replicas read their keys from files, which they do not change: replace the files as " +
 			"deploy/docs/keys.md describes")
@@ -101,10 +101,10 @@ func (r *Rotator) beginRotation(ctx context.Context, q api.RotateKeyRequest) err
 	if err != nil || group.IsDryRun(ctx) {
 		return err
 	}
-	if err := r.ring.refresh(ctx, next); err != nil {
+	if err := r.keyring.refresh(ctx, next); err != nil {
 		return fmt.Errorf("%w; if that is forbidden, apply the manifests of this release", err)
 	}
-	if r.ring.set.Load().Key != name {
+	if r.keyring.set.Load().Key != name {
 		return errors.New("the keys have changed in the meantime: try again")
 	}
 	return nil
@@ -112,15 +112,16 @@ func (r *Rotator) beginRotation(ctx context.Context, q api.RotateKeyRequest) err
 
 // Lead advances rotations while this replica leads.
 func (r *Rotator) Lead(ctx context.Context) {
-	r.reset()
+	r.resetProgress()
 	for {
-		changed := r.ring.changed.Wait()
-		set := r.ring.set.Load()
-		if r.ring.Store.Level() >= format.Rotating && (set.Entries != nil || set.Key != "") {
+		changed := r.keyring.setChanged.Wait()
+		set := r.keyring.set.Load()
+		if r.keyring.Store.Level() >= format.Rotating && (set.Entries != nil || set.Key != "") {
 			r.setStepError(r.advance(ctx, set))
 		}
 		pause := time.Second
-		// Without a rotation, the check only catches a step that a former leader did not send to all replicas.
+		// Without a rotation, check rarely. The only purpose is to deliver a key set that a former leader did not send
+		// to all replicas.
 		if set.Key == "" {
 			pause = time.Minute
 		}
@@ -137,7 +138,7 @@ func (r *Rotator) Lead(ctx context.Context) {
 func (r *Rotator) advance(ctx context.Context, set *keyset.Set) error {
 	survey := r.gatherReports(ctx, set)
 	if !set.IsUsedByAll(survey) { // A replica that has just joined may still seal with another key.
-		r.reset()
+		r.resetProgress()
 		return nil
 	}
 	if set.Reseals() && survey.Resealed == 0 {
@@ -150,5 +151,5 @@ func (r *Rotator) advance(ctx context.Context, set *keyset.Set) error {
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	return r.ring.refresh(ctx, next)
+	return r.keyring.refresh(ctx, next)
 }

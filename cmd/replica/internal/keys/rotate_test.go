@@ -59,13 +59,13 @@ func TestResealing(t *testing.T) {
 	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "far", UID: "u",
 		Access: orPanic(ringOf(a).Seal([]byte("{}"), registry.AccessContext("far")))}}})
 	r := &Keyring{Parts: Parts{Store: c.DB}, cfg: &Config{}, Key: ringOf(b, a)}
-	if err := r.checkRing(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
+	if err := r.checkRingDecryptsStore(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
 		t.Errorf("the old key is dropped too early: %v", err)
 	}
 	for _, command := range orPanic(r.resealStaleValues(r.Key)).commands() {
 		c.Apply(command)
 	}
-	if err := r.checkRing(ringOf(b)); err != nil {
+	if err := r.checkRingDecryptsStore(ringOf(b)); err != nil {
 		t.Error(err)
 	}
 	r.Key = ringOf(b)
@@ -110,7 +110,7 @@ func TestNewAuthoritySignsOnlyForThoseWhoTrustIt(t *testing.T) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.storeKeys(set.Entries); err != nil {
+	if err := c.writeKeyFiles(set.Entries); err != nil {
 		t.Fatal(err)
 	}
 	if got := orPanic(Read(c.Dir)); got.Version != set.Version {

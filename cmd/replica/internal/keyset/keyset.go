@@ -1,9 +1,9 @@
 // Package keyset holds the keys that the replicas of a group share, and decides how they are rotated. It has no side
 // effects.
 //
-// A rotation is a sequence of key sets. Each set is compatible with the previous set, and the group moves to the next
-// set only when everyone has confirmed the current one. So replicas, edge replicas and proxies are at most one step
-// apart, and a rotation can pause in any phase indefinitely.
+// A rotation is a sequence of key sets. Each set is compatible with the previous one. The group moves to the next set
+// only when all affected replicas, edge replicas and proxies have confirmed the current one. So no two of them are more
+// than one set apart, and a rotation can pause in any phase indefinitely.
 package keyset
 
 import (
@@ -33,7 +33,7 @@ const (
 // Names lists the keys of a group.
 var Names = []Name{Seal, Peers, Proxies}
 
-// Names of the entries in the Secret. The first rotation creates StateEntry.
+// Keys in the data of the Kubernetes Secret. StateEntry exists only once a rotation has begun.
 const (
 	SealEntry  = "seal.key"
 	StateEntry = "rotation"
@@ -53,7 +53,8 @@ type State struct {
 	Since  int64  `json:"since,omitempty"` // when the phase began, in Unix seconds
 	// SealUsed is when the current seal key came into use, in Unix seconds. Zero means that it was never rotated.
 	SealUsed int64 `json:"sealUsed,omitempty"`
-	// Resealed is the log index up to which values may be sealed with keys that have been dropped.
+	// Resealed is the log index at which the last resealing finished. Values from before it may be sealed with keys
+	// that no longer exist.
 	Resealed uint64 `json:"resealed,omitempty"`
 }
 
@@ -69,8 +70,8 @@ type Version struct {
 	Digest string
 }
 
-// After reports whether v is later than other. If two leaders have each taken a step from the same set, the digest
-// breaks the tie. Both steps are compatible with the previous set.
+// After reports whether v is later than other. Two leaders may each derive a different set with the same serial number
+// from one set. The digest then breaks the tie, which is safe because both new sets are compatible with the old one.
 func (v Version) After(other Version) bool {
 	return cmp.Or(cmp.Compare(v.Serial, other.Serial), cmp.Compare(v.Digest, other.Digest)) > 0
 }
@@ -83,23 +84,23 @@ type Set struct {
 	Ring    *seal.Key
 	Keys    map[Name][]Key // Each list begins with the key in use.
 
-	pairs  map[Name][]pki.Pair // in the same order as Keys
-	bundle []byte              // the certificates of the proxy CAs
+	caPairs       map[Name][]pki.Pair // in the same order as Keys
+	proxyCABundle []byte              // the certificates of the proxy CAs
 }
 
 // Parse validates the entries of the Secret, and returns them as a Set.
 func Parse(entries map[string][]byte) (*Set, error) {
-	s := &Set{Entries: entries, pairs: map[Name][]pki.Pair{}, bundle: entries[Proxies.CertificateEntry()]}
+	s := &Set{Entries: entries, caPairs: map[Name][]pki.Pair{}, proxyCABundle: entries[Proxies.CertificateEntry()]}
 	var err error
 	if s.Ring, err = seal.Parse(entries[SealEntry]); err != nil {
 		return nil, fmt.Errorf("%s: %w", SealEntry, err)
 	}
 	certs := map[Name][]*x509.Certificate{}
 	for _, n := range []Name{Peers, Proxies} {
-		if s.pairs[n], err = pki.ParsePairs(entries[n.CertificateEntry()], entries[n.KeyEntry()]); err != nil {
+		if s.caPairs[n], err = pki.ParsePairs(entries[n.CertificateEntry()], entries[n.KeyEntry()]); err != nil {
 			return nil, fmt.Errorf("%s and %s: %w", n.CertificateEntry(), n.KeyEntry(), err)
 		}
-		for _, p := range s.pairs[n] {
+		for _, p := range s.caPairs[n] {
 			certs[n] = append(certs[n], p.Certificate)
 		}
 	}
@@ -116,7 +117,7 @@ func (s *Set) checkState() error {
 	if s.Key == "" && s.Phase == "" {
 		return nil
 	}
-	if !slices.Contains(phases[s.Key], s.Phase) {
+	if !slices.Contains(phasesByKey[s.Key], s.Phase) {
 		return fmt.Errorf("%s: there is no phase %q of key %q", StateEntry, s.Phase, s.Key)
 	}
 	if n := len(s.Keys[s.Key]); s.Phase != Drop && n != 2 {
@@ -129,7 +130,7 @@ func (s *Set) checkState() error {
 // FromFiles returns a Set for keys that the operator manages: a ring of seal keys, and the PEM certificates of the two
 // CAs. If the ring has several keys, the Set is in phase Manual.
 func FromFiles(ring *seal.Key, peers, proxies []byte) (*Set, error) {
-	s := &Set{Ring: ring, bundle: proxies}
+	s := &Set{Ring: ring, proxyCABundle: proxies}
 	certs := map[Name][]*x509.Certificate{}
 	for n, text := range map[Name][]byte{Peers: peers, Proxies: proxies} {
 		var err error
@@ -165,8 +166,8 @@ func (s *Set) Has(n Name, fingerprint string) bool {
 	return slices.ContainsFunc(s.Keys[n], func(k Key) bool { return k.Fingerprint == fingerprint })
 }
 
-// CanReplace reports whether s may replace old: s must be later, and share at least one key of each name with old. An
-// unrelated set, such as one restored from a backup, is therefore never overwritten.
+// CanReplace reports whether s may replace old. Its version must be later, and it must share a seal key, a peer CA and
+// a proxy CA with old. An unrelated set, such as one restored from a backup, is therefore never overwritten.
 func (s *Set) CanReplace(old *Set) bool {
 	for _, n := range Names {
 		if !slices.ContainsFunc(old.Keys[n], func(k Key) bool { return s.Has(n, k.Fingerprint) }) {
@@ -177,13 +178,14 @@ func (s *Set) CanReplace(old *Set) bool {
 }
 
 // ProxyBundle returns the certificates of the proxy CAs in PEM.
-func (s *Set) ProxyBundle() []byte { return s.bundle }
+func (s *Set) ProxyBundle() []byte { return s.proxyCABundle }
 
-// FleetBundle returns the part of ProxyBundle that fleets get. A pod requests a certificate from the new CA as soon as
-// it trusts that CA. So pods must not learn of the new CA before all replicas accept its certificates.
+// FleetBundle returns the proxy CA certificates that Envoy pods should trust. In the phase Trust it leaves out the new
+// CA: a pod requests a certificate from a new CA as soon as it trusts that CA, and not all replicas accept such
+// certificates yet.
 func (s *Set) FleetBundle() []byte {
 	if s.InPhase(Proxies, Trust) {
-		return s.pairs[Proxies][0].CertificatePEM()
+		return s.caPairs[Proxies][0].CertificatePEM()
 	}
-	return bytes.Clone(s.bundle)
+	return bytes.Clone(s.proxyCABundle)
 }

@@ -24,9 +24,10 @@ const (
 	Manual  Phase = "manual"  // the operator has put several seal keys into a file
 )
 
-// phases lists the phases of each key's rotation in order. Proxies get their new certificates before the replicas
-// switch to the new CA, because a proxy's new certificate confirms that the proxy trusts the new CA.
-var phases = map[Name][]Phase{
+// phasesByKey lists the phases of each key's rotation in order. For the proxy CA, Reissue comes before Use: a proxy
+// that connects with a certificate from the new CA proves that it trusts that CA, so the replicas can then switch to
+// it.
+var phasesByKey = map[Name][]Phase{
 	Seal:    {Trust, Use, Reissue, Drop},
 	Peers:   {Trust, Use, Drop},
 	Proxies: {Trust, Reissue, Use, Drop},
@@ -38,7 +39,7 @@ func (s State) InPhase(n Name, in ...Phase) bool { return s.Key == n && slices.C
 // Begin generates a new key, and returns the first set of its rotation.
 func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 	switch {
-	case phases[n] == nil:
+	case phasesByKey[n] == nil:
 		return nil, fmt.Errorf("there is no key %q: want seal, peers or proxies", n)
 	case s.Key != "":
 		return nil, fmt.Errorf("key %s is being rotated: wait for that with fleetgate keys rotate %[1]s", s.Key)
@@ -51,7 +52,7 @@ func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 	if n == Seal {
 		entries[SealEntry] = slices.Concat(bytes.Fields(entries[SealEntry])[0], []byte("\n"), seal.Generate())
 	} else {
-		old := s.pairs[n][0]
+		old := s.caPairs[n][0]
 		next, err := old.Successor(string(n))
 		if err != nil {
 			return nil, err
@@ -61,19 +62,19 @@ func (s *Set) Begin(n Name, now time.Time) (*Set, error) {
 			return nil, err
 		}
 	}
-	return newStep(entries, state, now)
+	return newSetWithNextSerial(entries, state, now)
 }
 
 // Advance returns the set that follows s in its rotation. resealed is the log index at which resealing finished (see
 // Survey.Resealed).
 func (s *Set) Advance(resealed uint64, now time.Time) (next *Set, err error) {
-	entries, state, order := maps.Clone(s.Entries), s.State, phases[s.Key]
+	entries, state, order := maps.Clone(s.Entries), s.State, phasesByKey[s.Key]
 	if s.Phase == Drop {
 		state.Key, state.Phase = "", ""
-		return newStep(entries, state, now)
+		return newSetWithNextSerial(entries, state, now)
 	}
 	state.Phase = order[slices.Index(order, s.Phase)+1]
-	lines, pairs := bytes.Fields(entries[SealEntry]), s.pairs[s.Key]
+	lines, pairs := bytes.Fields(entries[SealEntry]), s.caPairs[s.Key]
 	switch {
 	case state.InPhase(Seal, Use):
 		entries[SealEntry], state.SealUsed = fmt.Appendf(nil, "%s\n%s\n", lines[1], lines[0]), now.Unix()
@@ -88,11 +89,11 @@ func (s *Set) Advance(resealed uint64, now time.Time) (next *Set, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return newStep(entries, state, now)
+	return newSetWithNextSerial(entries, state, now)
 }
 
-// newStep returns the set with the given entries and state, under the next serial number.
-func newStep(entries map[string][]byte, state State, now time.Time) (set *Set, err error) {
+// newSetWithNextSerial returns the set with the given entries and state, under the next serial number.
+func newSetWithNextSerial(entries map[string][]byte, state State, now time.Time) (set *Set, err error) {
 	state.Serial, state.Since = state.Serial+1, now.Unix()
 	if entries[StateEntry], err = json.Marshal(state); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 type Report struct {
 	Version Version // the version of the set that the replica uses
 	Problem string  `json:",omitempty"` // why the replica does not confirm that set, or cannot load a later one
-	Served  uint64  `json:",omitempty"` // the log index up to which the replica serves
+	Served  uint64  `json:",omitempty"` // the log index of the configuration that the replica serves
 	Proxies []Proxy `json:",omitempty"` // the connected proxies, if the phase concerns them
 }
 
@@ -24,14 +24,14 @@ type Proxy struct {
 type Survey struct {
 	Replicas map[string]Report            // by ID, for all members of the group
 	Edges    map[string]map[string]Report // by cluster and pod, for all clusters with edge replicas
-	Fleets   map[string][]string          // the proxies that should be connected, for the fleets that the phase concerns
-	// Resealed is a log index from which on all values are sealed with the key in use. Zero means that resealing has
-	// not finished.
+	Fleets   map[string][]string          // the expected proxy IDs of each fleet that must confirm the phase
+	// Resealed is the log index at which resealing finished: as of that index, all values are sealed with the key in
+	// use. Zero means that resealing has not finished.
 	Resealed uint64
 }
 
-// ConcernsProxies reports whether proxies must confirm the phase. The seal key concerns proxies because the CA for
-// traffic between clusters is derived from it.
+// ConcernsProxies reports whether proxies must confirm the current phase. They must also confirm most phases of a seal
+// key rotation, because the CA for traffic between clusters is derived from the seal key.
 func (s State) ConcernsProxies() bool {
 	return s.InPhase(Seal, Trust, Use, Drop, Manual) || s.InPhase(Proxies, Reissue)
 }
@@ -63,10 +63,10 @@ func (s *Set) WaitsFor(v Survey) (out []string) {
 		out = append(out, "the leader: it has not resealed all values yet")
 	}
 	if s.Key != Peers { // Edge replicas never see the peer CA.
-		out = append(out, s.pendingEdges(v)...)
+		out = append(out, s.describeUnconfirmedEdges(v)...)
 	}
 	if s.ConcernsProxies() {
-		out = append(out, s.pendingProxies(v)...)
+		out = append(out, s.describeUnconfirmedProxies(v)...)
 	}
 	return out
 }
@@ -79,7 +79,7 @@ func (s *Set) unconfirmedReason(r Report) string {
 	return r.Problem
 }
 
-func (s *Set) pendingEdges(v Survey) (out []string) {
+func (s *Set) describeUnconfirmedEdges(v Survey) (out []string) {
 	for _, cluster := range slices.Sorted(maps.Keys(v.Edges)) {
 		pods := v.Edges[cluster]
 		if len(pods) == 0 {
@@ -94,8 +94,8 @@ func (s *Set) pendingEdges(v Survey) (out []string) {
 	return out
 }
 
-func (s *Set) pendingProxies(v Survey) (out []string) {
-	done := connectedProxies(v)
+func (s *Set) describeUnconfirmedProxies(v Survey) (out []string) {
+	done := confirmationsByProxy(v)
 	for fleet, expected := range v.Fleets {
 		for _, id := range expected {
 			if _, ok := done[[2]string{fleet, id}]; !ok {
@@ -116,9 +116,9 @@ func (s *Set) pendingProxies(v Survey) (out []string) {
 	return out
 }
 
-// connectedProxies returns the connected proxies, by fleet and ID. The value says whether all streams of the proxy have
+// confirmationsByProxy returns the connected proxies, by fleet and ID. The value says whether all streams of the proxy have
 // confirmed the phase.
-func connectedProxies(v Survey) map[[2]string]bool {
+func confirmationsByProxy(v Survey) map[[2]string]bool {
 	reports := slices.Collect(maps.Values(v.Replicas))
 	for _, pods := range v.Edges {
 		reports = slices.AppendSeq(reports, maps.Values(pods))

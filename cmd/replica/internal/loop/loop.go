@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 )
 
-// After is like time.After, but aligns the wake-up with other periodic loops. See group.Tick.
+// After is like time.After, but adjusts the delay so that the periodic loops of a replica wake up together. See
+// group.Tick.
 func After(interval time.Duration) <-chan time.Time { return time.After(group.Tick(interval)) }
 
 // Every calls do periodically until ctx is done. The first call comes after about one interval.

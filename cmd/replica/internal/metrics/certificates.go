@@ -21,13 +21,13 @@ import (
 // chosen.
 const maxCertificateSeries = 20
 
-// Certificates tracks the expiry of the certificates that Envoys present. Only the leader fills it.
+// Certificates tracks the expiry of the certificates that Envoys present. It is empty except on the leader.
 type Certificates struct {
 	collector[*Certificates]
 
-	mu       sync.Mutex
-	expiry   map[record.Key]int64
-	clusters map[string][]certificate // sorted by expiry, earliest first
+	mu        sync.Mutex
+	expiry    map[record.Key]int64
+	byCluster map[string][]certificate // sorted by expiry, earliest first
 }
 
 type certificate struct {
@@ -39,14 +39,14 @@ func (a certificate) compare(b certificate) int {
 	return cmp.Or(cmp.Compare(a.expiry, b.expiry), a.key.Compare(b.key))
 }
 
-// Secrets provides the sealed Secrets of a store.
+// Secrets gives access to the encrypted Secrets in a store. Open decrypts them.
 type Secrets struct {
 	Store *store.Store
 	Open  func(sealed, additional []byte) ([]byte, error)
 }
 
 func newCertificates() *Certificates {
-	c := &Certificates{expiry: map[record.Key]int64{}, clusters: map[string][]certificate{}}
+	c := &Certificates{expiry: map[record.Key]int64{}, byCluster: map[string][]certificate{}}
 	c.collector = collector[*Certificates]{certificateFamilies, func() (*Certificates, bool) { return c, true }}
 	return c
 }
@@ -56,7 +56,7 @@ func newCertificates() *Certificates {
 func (c *Certificates) Follow(ctx context.Context, from Secrets) error {
 	events, cancel := from.Store.Subscribe() // Subscribe before the scan, so that no change is missed.
 	defer cancel()
-	defer c.forget()
+	defer c.clearAll()
 	for e, ok := (store.Event{Reset: true}), true; ok; {
 		if e.Reset {
 			if err := c.readAll(ctx, from); err != nil {
@@ -65,7 +65,7 @@ func (c *Certificates) Follow(ctx context.Context, from Secrets) error {
 		}
 		for _, change := range e.Changes {
 			if change.Key.Kind == record.KindSecret {
-				c.set(change.Key, from.expiryOf(change.Record))
+				c.setExpiry(change.Key, from.expiryOf(change.Record))
 			}
 		}
 		select {
@@ -78,19 +78,19 @@ func (c *Certificates) Follow(ctx context.Context, from Secrets) error {
 }
 
 func (c *Certificates) readAll(ctx context.Context, from Secrets) error {
-	c.forget()
+	c.clearAll()
 	all, err := from.Store.List(record.KindSecret, "")
 	for _, r := range all {
 		if ctx.Err() == nil {
-			c.set(r.Key, from.expiryOf(r))
+			c.setExpiry(r.Key, from.expiryOf(r))
 		}
 	}
 	return err
 }
 
-// expiryOf returns when the certificate in a record expires, or zero if the record has none. An unusable Secret has no
-// certificate, and its listener is invalid. Only the first certificate of a chain counts, since clients may not need
-// the rest.
+// expiryOf returns when the certificate in a Secret's record expires, or zero if the record has none. The record of an
+// unusable Secret has none; its listener is reported as invalid instead. Only the first certificate of a chain counts,
+// since clients may not need the rest.
 func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
 	var sealed record.Secret
 	if r == nil || record.Unmarshal(r.Cur.Payload, &sealed) != nil || len(sealed.Sealed) == 0 {
@@ -104,11 +104,11 @@ func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
 	return pki.FirstExpiry(secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes())
 }
 
-// set records when a certificate expires. A zero time removes the certificate.
-func (c *Certificates) set(k record.Key, expiry time.Time) {
+// setExpiry records when a certificate expires. A zero time removes the certificate.
+func (c *Certificates) setExpiry(k record.Key, expiry time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := c.clusters[k.Cluster]
+	all := c.byCluster[k.Cluster]
 	if old, known := c.expiry[k]; known {
 		i, _ := slices.BinarySearchFunc(all, certificate{k, old}, certificate.compare)
 		all = slices.Delete(all, i, i+1)
@@ -119,17 +119,17 @@ func (c *Certificates) set(k record.Key, expiry time.Time) {
 		i, _ := slices.BinarySearchFunc(all, next, certificate.compare)
 		all, c.expiry[k] = slices.Insert(all, i, next), next.expiry
 	}
-	c.clusters[k.Cluster] = all
+	c.byCluster[k.Cluster] = all
 	if len(all) == 0 {
-		delete(c.clusters, k.Cluster)
+		delete(c.byCluster, k.Cluster)
 	}
 }
 
-func (c *Certificates) forget() {
+func (c *Certificates) clearAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.expiry)
-	clear(c.clusters)
+	clear(c.byCluster)
 }
 
 // Collect implements prometheus.Collector.
@@ -144,7 +144,7 @@ var certificateFamilies = []family[*Certificates]{
 		"Secret expires that a listener serves, or that Envoy presents to backends. It names the first 20 "+
 		"of each cluster.",
 		func(c *Certificates, emit emit) {
-			for cluster, all := range c.clusters {
+			for cluster, all := range c.byCluster {
 				for _, one := range all[:min(len(all), maxCertificateSeries)] {
 					emit(float64(one.expiry), cluster, "Secret "+one.key.Namespace+"/"+one.key.Name)
 				}

@@ -18,9 +18,9 @@ type family[T any] struct {
 	series func(T, emit)
 }
 
-// gauge returns a gauge family. If the first label is "cluster", gauge duplicates it as "member". The label "cluster"
-// is unreliable: Thanos replaces it with the external label that most Prometheus servers have, and Prometheus renames
-// it if the scrape target has the same label.
+// gauge returns a gauge family. If the first label is "cluster", gauge adds a label "member" with the same value,
+// because "cluster" often does not survive. Most Prometheus servers have an external label of that name, with which
+// Thanos overwrites it. Prometheus also renames it if the scrape target has a label of that name.
 func gauge[T any](name, help string, series func(T, emit), labels ...string) family[T] {
 	if len(labels) > 0 && labels[0] == "cluster" {
 		return gauge(name, help, func(from T, emit emit) {
@@ -35,7 +35,8 @@ func counter[T any](name, help string, value func(T) uint64) family[T] {
 		func(from T, emit emit) { emit(float64(value(from))) }}
 }
 
-// collector reads a T once in each scrape, and has no series if read returns false.
+// collector is a prometheus.Collector that calls read once per scrape, and computes all its families from the result.
+// It emits nothing if read returns false.
 type collector[T any] struct {
 	families []family[T]
 	read     func() (T, bool)

@@ -39,16 +39,16 @@ var groupFamilies = []family[Group]{
 	gauge("fleetgate_proxy_recent_crashes", "Only on the leader: how often the Envoys of a Gateway have crashed or hung "+
 		"in the last ten minutes, at most ten for each pod. Gateways without any have no series.", countCrashes,
 		"cluster", "gateway_namespace", "gateway"),
-	perCluster("fleetgate_proxy_lag_seconds", "Only on the leader: age of the oldest change that a proxy has not "+
+	perClusterGauge("fleetgate_proxy_lag_seconds", "Only on the leader: age of the oldest change that a proxy has not "+
 		"acknowledged; 0 = none.", func(c Cluster, emit emit) { emit(c.Lag.Seconds(), c.Name) }),
-	perCluster("fleetgate_member_cluster_paused", "Only on the leader: 1 if a member cluster is paused, else 0.",
+	perClusterGauge("fleetgate_member_cluster_paused", "Only on the leader: 1 if a member cluster is paused, else 0.",
 		func(c Cluster, emit emit) { emit(oneIf(c.Paused), c.Name) }),
-	perCluster("fleetgate_member_cluster_drained_ratio", "Only on the leader: the share by which a member cluster is "+
+	perClusterGauge("fleetgate_member_cluster_drained_ratio", "Only on the leader: the share by which a member cluster is "+
 		"drained, from 0 to 1.", func(c Cluster, emit emit) { emit(float64(c.Drained)/100, c.Name) }),
-	perCluster("fleetgate_member_cluster_credentials_expiry_timestamp_seconds", "Only on the leader: when the "+
+	perClusterGauge("fleetgate_member_cluster_credentials_expiry_timestamp_seconds", "Only on the leader: when the "+
 		"credentials of a registered cluster expire, if they do.",
 		func(c Cluster, emit emit) { emit.timestamp(c.Expires, c.Name) }),
-	perCluster("fleetgate_member_cluster_credentials_issued_timestamp_seconds", "Only on the leader: when the "+
+	perClusterGauge("fleetgate_member_cluster_credentials_issued_timestamp_seconds", "Only on the leader: when the "+
 		"credentials of a registered cluster became valid, if that is known.",
 		func(c Cluster, emit emit) { emit.timestamp(c.Issued, c.Name) }),
 	gauge("fleetgate_problems", "Only on the leader: problems of listeners, certificates, routes, backends and policies, "+
@@ -61,7 +61,7 @@ var groupFamilies = []family[Group]{
 		func(g Group, emit emit) { emit(float64(g.Format.Target)) }),
 	gauge("fleetgate_outdated", "Only on the leader: how many are not known to support that level. The kind is "+
 		"replica, edge_replica, or proxies, which counts Gateways.", countOutdated, "kind"),
-	perCluster("fleetgate_rollout_fleets", "Only on the leader: fleets that do not run the image of the installation "+
+	perClusterGauge("fleetgate_rollout_fleets", "Only on the leader: fleets that do not run the image of the installation "+
 		"yet.", func(c Cluster, emit emit) {
 		fleets := 0
 		if c.Rollout != nil {
@@ -71,7 +71,7 @@ var groupFamilies = []family[Group]{
 	}),
 }
 
-func perCluster(name, help string, series func(Cluster, emit)) family[Group] {
+func perClusterGauge(name, help string, series func(Cluster, emit)) family[Group] {
 	return gauge(name, help, func(g Group, emit emit) {
 		for _, c := range g.Clusters {
 			series(c, emit)

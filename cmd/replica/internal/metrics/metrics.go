@@ -1,8 +1,9 @@
 // Package metrics provides the Prometheus metrics of a replica.
 //
-// The number of series depends on the member clusters, and never on the routes or tenants: objects are counted, and
-// only the first few that need attention are named. Counts are updated when an object changes, so a scrape reads no
-// object. No metric has the label "namespace", which Prometheus uses for the namespace of the pod.
+// The number of series grows with the number of member clusters, but never with the number of routes or tenants.
+// Objects are only counted, except that a few that need attention get a series of their own. The counts are updated
+// when an object changes, so a scrape reads no object. No metric has the label "namespace", which Prometheus uses for
+// the namespace of the scraped pod.
 package metrics
 
 import (
@@ -29,9 +30,10 @@ type Metrics struct {
 	stages      *prometheus.HistogramVec
 }
 
-// buckets covers latencies from a change in an idle group up to a change of a listener with many tenants, which is sent
-// only twice a minute.
-var buckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}
+// latencyBuckets holds the bounds of the latency histograms, in seconds. The fastest case is a change in an idle group.
+// The slowest is a change of a listener with many tenants, since such a listener is sent to proxies only twice a
+// minute.
+var latencyBuckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}
 
 // New returns the metrics of a replica that has not started yet.
 func New() *Metrics {
@@ -39,11 +41,11 @@ func New() *Metrics {
 		StatusWrites: prometheus.NewCounter(prometheus.CounterOpts{Name: "fleetgate_status_writes_total",
 			Help: "Status writes to member clusters."}),
 		propagation: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "fleetgate_change_propagation_seconds",
-			Buckets: buckets,
+			Buckets: latencyBuckets,
 			Help: "Histogram of the time from the event of a member cluster to the " +
 				"ACK of the last proxy. The leader observes it."}),
 		stages: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "fleetgate_change_stage_seconds",
-			Buckets: buckets,
+			Buckets: latencyBuckets,
 			Help: "Histogram of the time that a change spends in a stage: compile, commit, " +
 				"assemble or ack. The leader observes it."}, []string{"stage"})}
 	for _, stage := range []string{api.StageCompile, api.StageCommit, api.StageAssemble, api.StageAck} {
@@ -61,13 +63,14 @@ func (m *Metrics) Handler() http.Handler {
 		ErrorLog: slog.NewLogLogger(slog.Default().Handler(), slog.LevelError)})
 }
 
-// Watch registers the metrics that are read during a scrape. group returns false unless this replica leads.
+// Watch registers the metrics that are read during a scrape. The function group must return false unless this replica
+// leads.
 func (m *Metrics) Watch(replica func() Replica, group func() (Group, bool)) {
 	m.Registry.MustRegister(collector[Replica]{replicaFamilies, func() (Replica, bool) { return replica(), true }},
 		collector[Group]{slices.Concat(groupFamilies, dnsFamilies), group})
 }
 
-// ObserveChange records the stages of a change that all proxies have ACKed.
+// ObserveChange records how long a configuration change spent in each stage, once all proxies have ACKed it.
 func (m *Metrics) ObserveChange(stages []api.Stage) {
 	total := 0.0
 	for _, s := range stages {

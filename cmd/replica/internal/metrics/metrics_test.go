@@ -66,27 +66,27 @@ func TestStateOfAStatus(t *testing.T) {
 	const programmed = api.ConditionProgrammed + "="
 	for name, c := range map[string]struct {
 		status any
-		want   state
+		want   objectState
 	}{
 		"a lost header": {routeWith(programmed + "True " + record.ConditionHeadersEffective + "=False:X"),
-			live},
-		"no parent":                 {routeWith(), unattached},
-		"one of two parents lags":   {routeWith(programmed+"True", programmed+"False:Pending"), pending},
-		"a missing Service, ACKed":  {routeWith("ResolvedRefs=False:BackendNotFound " + programmed + "True"), invalid},
-		"a dropped rule":            {routeWith("PartiallyInvalid=True:UnsupportedValue"), invalid},
-		"an older route wins":       {routeWith(programmed + "False:Overruled"), overruled},
-		"a NACK":                    {routeWith(programmed + "False:Rejected"), rejected},
-		"a rollback of a bad route": {routeWith("Accepted=False:X " + programmed + "False:RolledBack"), rolledBack},
-		"an older policy wins":      {policyWith("Accepted=False:Conflicted"), overruled},
-		"a misspelled target":       {policyWith("Accepted=False:TargetNotFound"), invalid},
+			stateLive},
+		"no parent":                 {routeWith(), stateUnattached},
+		"one of two parents lags":   {routeWith(programmed+"True", programmed+"False:Pending"), statePending},
+		"a missing Service, ACKed":  {routeWith("ResolvedRefs=False:BackendNotFound " + programmed + "True"), stateInvalid},
+		"a dropped rule":            {routeWith("PartiallyInvalid=True:UnsupportedValue"), stateInvalid},
+		"an older route wins":       {routeWith(programmed + "False:Overruled"), stateOverruled},
+		"a NACK":                    {routeWith(programmed + "False:Rejected"), stateRejected},
+		"a rollback of a bad route": {routeWith("Accepted=False:X " + programmed + "False:RolledBack"), stateRolledBack},
+		"an older policy wins":      {policyWith("Accepted=False:Conflicted"), stateOverruled},
+		"a misspelled target":       {policyWith("Accepted=False:TargetNotFound"), stateInvalid},
 		"no address yet": {gatewayv1.GatewayStatus{Conditions: conditions(
-			"Programmed=False:AddressNotAssigned AddressesAssigned=False:NotAssigned")}, pending},
+			"Programmed=False:AddressNotAssigned AddressesAssigned=False:NotAssigned")}, statePending},
 		"listeners conflict": {gatewayv1.GatewayStatus{Conditions: conditions("Programmed=True"),
 			Listeners: []gatewayv1.ListenerStatus{{Conditions: conditions("Conflicted=True:HostnameConflict")}}},
-			invalid},
+			stateInvalid},
 		"a healthy listener": {gatewayv1.ListenerSetStatus{
 			Listeners: []gatewayv1.ListenerEntryStatus{{Conditions: conditions("Conflicted=False:NoConflicts")}}},
-			live},
+			stateLive},
 	} {
 		if _, got, _ := classify(c.status); got != c.want {
 			t.Errorf("%s: %s, want %s", name, stateNames[got], stateNames[c.want])
@@ -121,12 +121,12 @@ func secretKey(n int) record.Key {
 func TestRenewedCertificateMakesRoomForTheNext(t *testing.T) {
 	m := New()
 	for n := range maxCertificateSeries + 2 {
-		m.Certificates.set(secretKey(n), time.Unix(int64(100+n), 0))
+		m.Certificates.setExpiry(secretKey(n), time.Unix(int64(100+n), 0))
 	}
-	m.Certificates.set(secretKey(0), time.Unix(1000, 0))
+	m.Certificates.setExpiry(secretKey(0), time.Unix(1000, 0))
 	const name = `fleetgate_listener_certificate_expiry_timestamp_seconds{cluster="eu",object="Secret shop/`
 	has(t, m, name+`s1"} 101`, name+`s20"} 120`, `!shop/s0"`, "!shop/s21")
-	m.Certificates.set(secretKey(1), time.Time{})
+	m.Certificates.setExpiry(secretKey(1), time.Time{})
 	has(t, m, `!shop/s1"`, name+`s21"} 121`)
 }
 
@@ -158,12 +158,12 @@ func filled(routes int) *Metrics {
 		return Group{Clusters: []Cluster{{Name: "eu", Issued: time.Unix(1, 0), Expires: time.Unix(2, 0)}}}, true
 	})
 	for n := range routes {
-		m.Objects.add(routeKey(n), object{kind: route, state: state(n % int(numStates))})
+		m.Objects.add(routeKey(n), countedObject{kind: kindRoute, state: objectState(n % int(numStates))})
 	}
 	for n := range routes / 10 {
-		m.Certificates.set(secretKey(n), time.Unix(int64(1+n), 0))
-		for i, k := range []kind{gateway, listenerSet, policy} {
-			m.Objects.add(routeKey(routes*(i+1)+n), object{kind: k, state: state(n % int(numStates))})
+		m.Certificates.setExpiry(secretKey(n), time.Unix(int64(1+n), 0))
+		for i, k := range []objectKind{kindGateway, kindListenerSet, kindPolicy} {
+			m.Objects.add(routeKey(routes*(i+1)+n), countedObject{kind: k, state: objectState(n % int(numStates))})
 		}
 	}
 	return m
@@ -194,7 +194,7 @@ func BenchmarkGrowth(b *testing.B) {
 		for name, do := range map[string]func(i int){
 			"scrape":      func(int) { scrape(m) },
 			"route":       func(i int) { m.Objects.Set(routeKey(i/2%routes), statuses[i%2]) },
-			"certificate": func(i int) { m.Certificates.set(secretKey(i%(routes/10)), time.Unix(int64(routes+i), 0)) },
+			"certificate": func(i int) { m.Certificates.setExpiry(secretKey(i%(routes/10)), time.Unix(int64(routes+i), 0)) },
 		} {
 			b.Run(fmt.Sprintf("%s/routes=%d", name, routes), func(b *testing.B) {
 				for i := 0; b.Loop(); i++ {

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxObjectSeries is how many objects of one cluster, kind and state get a series of their own.
-const maxObjectSeries = 5
+// maxNotLiveSeries is how many objects of one cluster, kind and state get a series of their own.
+const maxNotLiveSeries = 5
 
 // Objects counts Gateways, ListenerSets, routes and policies by their state. Each replica counts only the clusters
 // whose statuses it writes.
@@ -23,16 +23,16 @@ type Objects struct {
 	clusters map[string]*clusterObjects
 }
 
-// object records the kind and state under which an object is counted.
-type object struct {
-	kind           kind
-	state          state
+// countedObject records the kind and state under which an object is counted.
+type countedObject struct {
+	kind           objectKind
+	state          objectState
 	notLiveElement *list.Element // the object's element in clusterObjects.notLive, or nil if the object is live
 }
 
 // clusterObjects holds the objects of one member cluster.
 type clusterObjects struct {
-	objects map[record.Key]object
+	objects map[record.Key]countedObject
 	count   [numKinds][numStates]int
 	notLive [numKinds][numStates]list.List // lists of notLiveObject, oldest first; empty for the state live
 }
@@ -55,7 +55,7 @@ func (o *Objects) Set(k record.Key, status any) {
 	kind, state, counted := classify(status)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	var old object
+	var old countedObject
 	known := false
 	if c := o.clusters[k.Cluster]; c != nil {
 		old, known = c.objects[k]
@@ -67,24 +67,24 @@ func (o *Objects) Set(k record.Key, status any) {
 		o.remove(k, old)
 	}
 	if counted {
-		o.add(k, object{kind: kind, state: state})
+		o.add(k, countedObject{kind: kind, state: state})
 	}
 }
 
-func (o *Objects) add(k record.Key, at object) {
+func (o *Objects) add(k record.Key, at countedObject) {
 	c := o.clusters[k.Cluster]
 	if c == nil {
-		c = &clusterObjects{objects: map[record.Key]object{}}
+		c = &clusterObjects{objects: map[record.Key]countedObject{}}
 		o.clusters[k.Cluster] = c
 	}
 	c.count[at.kind][at.state]++
-	if at.state != live {
+	if at.state != stateLive {
 		at.notLiveElement = c.notLive[at.kind][at.state].PushBack(notLiveObject{k, time.Now()})
 	}
 	c.objects[k] = at
 }
 
-func (o *Objects) remove(k record.Key, at object) {
+func (o *Objects) remove(k record.Key, at countedObject) {
 	c := o.clusters[k.Cluster]
 	c.count[at.kind][at.state]--
 	if at.notLiveElement != nil {
@@ -113,15 +113,15 @@ func (o *Objects) Collect(out chan<- prometheus.Metric) {
 var objectFamilies = []family[*Objects]{
 	gauge("fleetgate_objects", "Only on the cluster's writer: objects by their state. The kind is Gateway, "+
 		"ListenerSet, Route or Policy.", func(o *Objects, emit emit) {
-		o.eachState(func(cluster string, c *clusterObjects, k kind, s state) {
+		o.eachState(func(cluster string, c *clusterObjects, k objectKind, s objectState) {
 			emit(float64(c.count[k][s]), cluster, kindNames[k], stateNames[s])
 		})
 	}, "cluster", "kind", "state"),
 	gauge("fleetgate_object_not_live_seconds", "Only on the cluster's writer: how long an object has been in a "+
 		"state other than live. It names the 5 oldest of each cluster, kind and state.", func(o *Objects, emit emit) {
-		o.eachState(func(cluster string, c *clusterObjects, k kind, s state) {
+		o.eachState(func(cluster string, c *clusterObjects, k objectKind, s objectState) {
 			next := c.notLive[k][s].Front()
-			for n := 0; next != nil && n < maxObjectSeries; n, next = n+1, next.Next() {
+			for n := 0; next != nil && n < maxNotLiveSeries; n, next = n+1, next.Next() {
 				t, _ := next.Value.(notLiveObject)
 				exact, namespace, name := translate.ObjectOf(t.key)
 				emit(time.Since(t.since).Seconds(), cluster, kindNames[k], stateNames[s], exact+" "+namespace+"/"+name)
@@ -131,7 +131,7 @@ var objectFamilies = []family[*Objects]{
 }
 
 // eachState calls f for each cluster, kind and state. The caller holds mu.
-func (o *Objects) eachState(f func(cluster string, c *clusterObjects, k kind, s state)) {
+func (o *Objects) eachState(f func(cluster string, c *clusterObjects, k objectKind, s objectState)) {
 	for cluster, c := range o.clusters {
 		for k := range numKinds {
 			for s := range numStates {

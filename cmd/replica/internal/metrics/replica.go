@@ -40,7 +40,7 @@ type Key struct {
 // Edge describes the connection of an edge replica to the group.
 type Edge struct {
 	Connected     bool
-	LastConfirmed time.Time // when the group last confirmed the edge replica's copy, or zero if unknown
+	LastConfirmed time.Time // when the group last confirmed that the edge replica's state is current; zero if unknown
 }
 
 var replicaFamilies = []family[Replica]{

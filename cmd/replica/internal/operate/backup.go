@@ -27,7 +27,7 @@ type Backups struct {
 	Keys func(context.Context) (map[string][]byte, error)
 }
 
-// NoBackup replaces Backups.Open in an edge replica, and always returns an error.
+// NoBackup is used instead of Backups.Open in an edge replica, which cannot take backups. It always returns an error.
 func NoBackup(context.Context, api.BackupRequest) (*backup.Backup, error) {
 	return nil, admin.Errorf(http.StatusConflict,
 		"an edge replica has only a part of the state: ask a replica of the group")

@@ -20,8 +20,8 @@ import (
 const FinishCall call.Call[api.FinishRequest, api.Format] = "finish-upgrade"
 
 const (
-	transferCall call.Call[api.TransferRequest, admin.None]       = "transfer-leadership"
-	releaseCall  call.Call[api.ReleaseRequest, api.ReleaseAnswer] = "release"
+	transferLeadershipCall call.Call[api.TransferRequest, admin.None]       = "transfer-leadership"
+	releaseDeletionsCall   call.Call[api.ReleaseRequest, api.ReleaseAnswer] = "release"
 )
 
 // Group is the subset of *group.Group that Calls uses.
@@ -32,13 +32,13 @@ type Group interface {
 	RaiseLevel(context.Context) error
 }
 
-// Calls handles the operator requests that an Operator has forwarded, from this replica or another one.
+// Calls handles the requests that an Operator, on this replica or another one, has forwarded over RPC.
 type Calls struct {
 	Group     Group
 	Store     *store.Store
 	Registry  *registry.Registry
 	Registrar *remote.Registrar
-	// Release applies the deletions that this replica holds back, and returns their number.
+	// Release applies the deletions that this replica has held back for confirmation, and returns their number.
 	Release func(context.Context, api.ReleaseRequest) int
 	// Format returns the group's format level, and the components that do not support the target level yet.
 	Format func() api.Format
@@ -47,16 +47,16 @@ type Calls struct {
 
 // Handle registers the handlers.
 func (c *Calls) Handle(m call.Mux) {
-	FinishCall.HandleAction(m, c.finish)
-	transferCall.HandleAction(m, c.transfer)
-	releaseCall.HandleAction(m, func(ctx context.Context, q api.ReleaseRequest) (api.ReleaseAnswer, error) {
+	FinishCall.HandleAction(m, c.finishUpgrade)
+	transferLeadershipCall.HandleAction(m, c.transferLeadership)
+	releaseDeletionsCall.HandleAction(m, func(ctx context.Context, q api.ReleaseRequest) (api.ReleaseAnswer, error) {
 		return api.ReleaseAnswer{Released: c.Release(ctx, q)}, nil
 	})
 	c.handleClusters(m)
 }
 
-// transfer hands leadership to another replica. It runs on the leader.
-func (c *Calls) transfer(ctx context.Context, q api.TransferRequest) (none admin.None, err error) {
+// transferLeadership hands leadership to another replica. It runs on the leader.
+func (c *Calls) transferLeadership(ctx context.Context, q api.TransferRequest) (none admin.None, err error) {
 	drained := func(rep store.Replica) bool { return rep.ID == q.Replica && rep.Drained }
 	switch {
 	case q.Replica == c.Group.ID():
@@ -70,8 +70,8 @@ func (c *Calls) transfer(ctx context.Context, q api.TransferRequest) (none admin
 	return none, c.Group.TransferLeadershipTo(ctx, q.Replica)
 }
 
-// finish finishes an upgrade by raising the format level. It runs on the leader.
-func (c *Calls) finish(ctx context.Context, q api.FinishRequest) (api.Format, error) {
+// finishUpgrade finishes an upgrade by raising the format level. It runs on the leader.
+func (c *Calls) finishUpgrade(ctx context.Context, q api.FinishRequest) (api.Format, error) {
 	f := c.Format()
 	if f.Level >= f.Target {
 		return f, nil

@@ -34,7 +34,7 @@ func TestLeadershipMovesOnlyToAnotherVoter(t *testing.T) {
 	g := &fakeGroup{}
 	c := &Calls{Group: g, Store: replicatest.NewCommitted(t).DB}
 	for id, refused := range map[string]bool{"a": false, "b": false, "c": true, "unknown": true} {
-		if _, err := c.transfer(t.Context(), api.TransferRequest{Replica: id}); (err != nil) != refused {
+		if _, err := c.transferLeadership(t.Context(), api.TransferRequest{Replica: id}); (err != nil) != refused {
 			t.Errorf("to %s: got %v, want refused = %v", id, err, refused)
 		}
 	}
@@ -56,7 +56,7 @@ func TestForceLeavesNoReplicaBehind(t *testing.T) {
 		g := &fakeGroup{}
 		calls := &Calls{Group: g, Store: db, Log: slog.New(slog.DiscardHandler),
 			Format: func() api.Format { return api.Format{Level: 1, Target: 2, Behind: []api.Laggard{c.behind}} }}
-		_, err := calls.finish(t.Context(), api.FinishRequest{Force: c.force})
+		_, err := calls.finishUpgrade(t.Context(), api.FinishRequest{Force: c.force})
 		if (err == nil) != c.raises || slices.Contains(g.did, "raise") != c.raises {
 			t.Errorf("%+v: got %v, and the group did %q", c, err, g.did)
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 )
 
-// ClusterCall returns the call for an action on a member cluster. action is the last element of the request's URL path.
+// ClusterCall returns the RPC for an action on a member cluster. The action is named by the last element of the admin
+// request's URL path, such as "pause".
 func ClusterCall[Q any](action string) call.Call[Q, api.ClusterAnswer] {
 	return call.Call[Q, api.ClusterAnswer](action + "-cluster")
 }

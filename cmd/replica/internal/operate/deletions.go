@@ -9,20 +9,20 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
-// releaseEverywhere tells every replica to apply the given held deletions. Each replica reads all member clusters, so
-// several replicas may hold back the same deletions.
-func (o *Operator) releaseEverywhere(ctx context.Context, q api.ReleaseRequest) (api.ReleaseAnswer, error) {
+// releaseDeletionsOnAllReplicas tells every replica to apply the given deletions, which were held back until an
+// operator confirms them. Several replicas may read the same member cluster, and so hold back the same deletions.
+func (o *Operator) releaseDeletionsOnAllReplicas(ctx context.Context, q api.ReleaseRequest) (api.ReleaseAnswer, error) {
 	var most api.ReleaseAnswer
 	var errs []error
 	for _, rep := range o.Store.Replicas() {
-		one, err := releaseCall.Ask(ctx, o.Membership.Group(), rep.ID, q)
+		one, err := releaseDeletionsCall.Ask(ctx, o.Membership.Group(), rep.ID, q)
 		errs = append(errs, err)
 		most.Released = max(most.Released, one.Released)
 	}
 	if most.Released == 0 {
 		return most, errors.Join(errs...)
 	}
-	return most, nil // A replica that did not answer relists the cluster, or loses its shards.
+	return most, nil // Ignore errors: a replica that did not answer lists the cluster again, or loses its shards.
 }
 
 // ConfirmDeletions applies the held deletions that an operator has confirmed.
@@ -36,7 +36,7 @@ func (o *Operator) ConfirmDeletions(ctx context.Context, q api.ReleaseRequest) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	switch answer, err = o.releaseEverywhere(ctx, q); {
+	switch answer, err = o.releaseDeletionsOnAllReplicas(ctx, q); {
 	case err != nil:
 		return answer, admin.Errorf(http.StatusServiceUnavailable, "%w", err)
 	case answer.Released == 0:

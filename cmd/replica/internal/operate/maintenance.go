@@ -17,12 +17,12 @@ import (
 // Place records the replica on which an operator wants a shard to run.
 func (o *Operator) Place(ctx context.Context, q api.PlaceRequest) (admin.None, error) {
 	return admin.None{}, o.runChange(ctx, func(ctx context.Context, s *session.Session) error {
-		return o.place(ctx, s.Group, q)
+		return o.proposeShardPlacement(ctx, s.Group, q)
 	})
 }
 
-// place proposes a shard placement. It retries if the leader has changed the shard table in the meantime.
-func (o *Operator) place(ctx context.Context, g *group.Group, q api.PlaceRequest) error {
+// proposeShardPlacement proposes a shard placement. It retries if the leader has changed the shard table in the meantime.
+func (o *Operator) proposeShardPlacement(ctx context.Context, g *group.Group, q api.PlaceRequest) error {
 	if q.Replica != "" && !o.hasReplica(q.Replica) {
 		return refusedError{fmt.Errorf("there is no replica %q", q.Replica)}
 	}
@@ -52,11 +52,11 @@ func (o *Operator) place(ctx context.Context, g *group.Group, q api.PlaceRequest
 // Drain records whether a replica is drained for maintenance.
 func (o *Operator) Drain(ctx context.Context, q api.DrainRequest) (admin.None, error) {
 	return admin.None{}, o.runChange(ctx, func(ctx context.Context, s *session.Session) error {
-		return o.drain(ctx, s.Group, q)
+		return o.proposeReplicaDrain(ctx, s.Group, q)
 	})
 }
 
-func (o *Operator) drain(ctx context.Context, g *group.Group, q api.DrainRequest) error {
+func (o *Operator) proposeReplicaDrain(ctx context.Context, g *group.Group, q api.DrainRequest) error {
 	if !o.hasReplica(q.Replica) {
 		return refusedError{fmt.Errorf("there is no replica %q", q.Replica)}
 	}
@@ -70,10 +70,10 @@ func (o *Operator) drain(ctx context.Context, g *group.Group, q api.DrainRequest
 	return err
 }
 
-// Transfer asks the leader to transfer leadership. The old leader's response is lost if this replica learns of the new
-// leader first, so Transfer ignores an error once the requested replica leads.
+// Transfer asks the leader to transfer leadership. The call fails if this replica learns of the new leader before the
+// old leader's response arrives. Transfer therefore ignores an error if the requested replica now leads.
 func (o *Operator) Transfer(ctx context.Context, q api.TransferRequest) (admin.None, error) {
-	none, err := transferCall.ForwardToLeader(o.Membership.RequireGroup)(ctx, q)
+	none, err := transferLeadershipCall.ForwardToLeader(o.Membership.RequireGroup)(ctx, q)
 	if err != nil && q.Replica != "" && o.Membership.LeaderID() == q.Replica {
 		return none, nil
 	}

@@ -42,7 +42,8 @@ type refusedError struct{ error }
 // changeTimeout limits the wait for a change that an operator has requested.
 const changeTimeout = 5 * time.Second
 
-// runChange calls change, which proposes an operator's change to the group, and gives its error an HTTP status.
+// runChange calls a function that proposes an operator's change to the group. It checks that this replica has joined,
+// applies changeTimeout, and adds an HTTP status to the function's error.
 func (o *Operator) runChange(ctx context.Context, change func(context.Context, *session.Session) error) error {
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return err
@@ -87,9 +88,9 @@ func (o *Operator) ComingChanges(context.Context) ([]api.ComingChange, error) {
 	return o.upgradeChecks.Find(o.Store, o.Pipeline.Assembled())
 }
 
-// Register forwards a cluster registration to the leader. A request without a scope keeps the cluster's current scope,
-// as it does for other omitted settings. Register fills in the scope here, because the leader cannot tell an omitted
-// scope from a request for the whole cluster.
+// Register forwards a cluster registration to the leader. If the request omits the scope, the cluster keeps its current
+// scope, like any other omitted setting. Register fills in that scope before forwarding, because the leader cannot tell
+// an omitted scope from an empty one, which means the whole cluster.
 func (o *Operator) Register(ctx context.Context, q api.RegisterRequest) (api.ClusterAnswer, error) {
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return api.ClusterAnswer{}, err

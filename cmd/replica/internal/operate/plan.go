@@ -17,11 +17,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 )
 
-// planCall forwards a plan request to a replica that reads the plan's cluster.
+// planCall forwards a plan request to a replica that watches the member cluster for which the plan is made.
 const planCall call.Call[relayedPlan, planOutcome] = "plan"
 
-// catchUpTimeout limits how long the replica that receives a planCall waits to reach the sender's log index.
-const catchUpTimeout = 4 * time.Second
+// planCatchUpTimeout limits how long the replica that receives a planCall waits to reach the sender's log index.
+const planCatchUpTimeout = 4 * time.Second
 
 type relayedPlan struct {
 	Body  relay.Body
@@ -34,7 +34,8 @@ type planOutcome struct {
 	Error  string
 }
 
-// RemotePlanner implements planner.Handler.FindRemote.
+// RemotePlanner returns a function that forwards plan requests to the replica that watches a cluster, or nil if this
+// replica should compute them itself. It is used as planner.Handler.FindRemote.
 func (o *Operator) RemotePlanner(cluster string) planner.Remote {
 	s := o.Membership.Session()
 	if s == nil || o.Registry.Get(cluster) == nil || s.Relay.Reader(cluster) == s.Relay.Self {
@@ -59,7 +60,7 @@ func (o *Operator) RemotePlanner(cluster string) planner.Remote {
 
 // answerPlan computes a plan for a request that another replica has forwarded.
 func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, error) {
-	result, err := o.plan(ctx, q)
+	result, err := o.computeRelayedPlan(ctx, q)
 	if err == nil {
 		return planOutcome{Result: result}, nil
 	}
@@ -70,11 +71,11 @@ func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, 
 	return out, nil
 }
 
-func (o *Operator) plan(ctx context.Context, q relayedPlan) (json.RawMessage, error) {
+func (o *Operator) computeRelayedPlan(ctx context.Context, q relayedPlan) (json.RawMessage, error) {
 	if _, err := o.Membership.RequireGroup(); err != nil {
 		return nil, err
 	}
-	brief, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	brief, cancel := context.WithTimeout(ctx, planCatchUpTimeout)
 	defer cancel()
 	if err := o.Pipeline.Await(brief, q.Index); err != nil {
 		return nil, admin.Errorf(http.StatusServiceUnavailable, "the replica that reads the cluster lags: %w", err)

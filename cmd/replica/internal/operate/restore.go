@@ -20,14 +20,14 @@ import (
 // A Restorer accepts one backup archive on the admin port, if the installation is new. The replica must then restart.
 type Restorer struct {
 	// InHomeCluster means that this replica runs in the home cluster. Replicas elsewhere refuse archives.
-	InHomeCluster bool
-	Key           *seal.Key
-	Config        func() group.Config
-	Marker        func() (group.Marker, error)
-	Request       func(store io.Reader) error // Request makes the replica load the given store file at its next start.
-	Log           *slog.Logger
+	InHomeCluster   bool
+	Key             *seal.Key
+	Config          func() group.Config
+	Marker          func() (group.Marker, error)
+	ScheduleRestore func(store io.Reader) error // ScheduleRestore makes the next start load the store file.
+	Log             *slog.Logger
 
-	restoring sync.Mutex // restoring stays locked once a backup is accepted.
+	restoreMu sync.Mutex // restoring stays locked once a backup is accepted.
 }
 
 // Restore checks a backup archive, and schedules it to be restored when the replica restarts.
@@ -36,23 +36,23 @@ func (r *Restorer) Restore(ctx context.Context, archive io.Reader) error {
 		return admin.Errorf(http.StatusConflict,
 			"only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir")
 	}
-	if !r.restoring.TryLock() {
+	if !r.restoreMu.TryLock() {
 		return admin.Errorf(http.StatusServiceUnavailable, "another backup is being restored")
 	}
 	if status, err := r.acceptBackup(ctx, archive); err != nil {
-		r.restoring.Unlock()
+		r.restoreMu.Unlock()
 		return admin.Errorf(status, "%w", err)
 	}
 	if group.IsDryRun(ctx) {
-		r.restoring.Unlock()
+		r.restoreMu.Unlock()
 		return nil
 	}
 	r.Log.Warn("this replica restarts to restore a backup")
 	return nil
 }
 
-// acceptBackup schedules the restore of an archive. On error it also returns the HTTP status, which is 503 if a retry
-// may succeed.
+// acceptBackup checks an archive and schedules its restore. The HTTP status is meaningful only together with an error;
+// it is 503 if a retry may succeed.
 func (r *Restorer) acceptBackup(ctx context.Context, archive io.Reader) (status int, err error) {
 	if err := group.CheckRestore(ctx, r.Config()); errors.Is(err, group.ErrHasState) {
 		return http.StatusConflict, err
@@ -82,5 +82,5 @@ func (r *Restorer) acceptBackup(ctx context.Context, archive io.Reader) (status 
 		return http.StatusConflict, fmt.Errorf("this installation belongs to group %q, and the backup to group %q", of,
 			b.Summary.Group)
 	}
-	return http.StatusServiceUnavailable, r.Request(b.Store())
+	return http.StatusServiceUnavailable, r.ScheduleRestore(b.Store())
 }

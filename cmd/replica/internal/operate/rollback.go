@@ -20,8 +20,8 @@ import (
 // policies.
 const rollbackCall call.Call[relayedRollback, rollbackOutcome] = "rollback"
 
-// relayTimeout limits the wait for a forwarded rollback. It is longer than the receiving replica's own timeout.
-const relayTimeout = 30 * time.Second
+// relayedRollbackTimeout limits the wait for a forwarded rollback. It is longer than the receiving replica's own timeout.
+const relayedRollbackTimeout = 30 * time.Second
 
 type relayedRollback struct {
 	Request api.RollbackRequest
@@ -50,7 +50,8 @@ func (o *Operator) Handle(m call.Mux) {
 
 // RollBack carries out an operator's request to begin or end a rollback.
 func (o *Operator) RollBack(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	// Clear the dry-run flag, because even a preview has the earlier backends compiled, and then drops them again.
+	// A dry run becomes a preview. Clear the context's dry-run flag, because even a preview must write: it has the
+	// backends of the earlier route version compiled, and then removes them again.
 	return o.dispatchRollback(group.WithDryRun(ctx, false), relayedRollback{q, group.IsDryRun(ctx)})
 }
 
@@ -59,8 +60,9 @@ func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (
 	return o.dispatchRollback(ctx, relayedRollback{q, true})
 }
 
-// dispatchRollback runs a rollback on a replica that has read the cluster, or else on this replica. If the other
-// replica does not respond, it may still have done the work, so this replica does not repeat the rollback.
+// dispatchRollback runs a rollback on a replica that has read the route's cluster, or on this replica if there is no
+// other. If the other replica does not respond, it may still have rolled the route back, so this replica returns an
+// error instead of trying itself.
 func (o *Operator) dispatchRollback(ctx context.Context, order relayedRollback) (api.RollbackAnswer, error) {
 	q, s := &order.Request, o.Membership.Session()
 	q.By = admin.User(ctx, q.By)
@@ -70,7 +72,7 @@ func (o *Operator) dispatchRollback(ctx context.Context, order relayedRollback) 
 	if s == nil || o.Registry.Get(q.Cluster) == nil || s.Relay.Reader(q.Cluster) == s.Relay.Self {
 		return o.rollBackLocally(ctx, order)
 	}
-	limited, cancel := context.WithTimeout(ctx, relayTimeout)
+	limited, cancel := context.WithTimeout(ctx, relayedRollbackTimeout)
 	defer cancel()
 	switch out, err := relay.Ask(limited, s.Relay, rollbackCall, q.Cluster, order); {
 	case group.IsUnknownCall(err):

@@ -12,9 +12,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A request must pass all its AccessPolicies. So a policy's check is not lost if, after the change, any policy has an
-// equally strict or stricter check. The display text of settings only describes a loss, and is never used to detect
-// one.
+// A request must pass all AccessPolicies that apply to it. So a change loses a policy's check only if no policy has an
+// equally strict or stricter check afterwards. Losses are detected by comparing values; the display text of a setting
+// is used only to describe them.
 
 // policyChange pairs one AccessPolicy with the traces of a request before and after the change.
 type policyChange struct {
@@ -22,9 +22,10 @@ type policyChange struct {
 	before, after requestTrace
 }
 
-// lostAccess describes the AccessPolicy checks that a request passes before the change, but not after it.
-func lostAccess(before, after requestTrace) (out []string) {
-	for _, p := range before.guards {
+// lostAccessChecks describes the AccessPolicy checks that apply to a request before the change, but are missing or
+// weaker after it.
+func lostAccessChecks(before, after requestTrace) (out []string) {
+	for _, p := range before.accessPolicies {
 		c := policyChange{p, before, after}
 		same := c.successor()
 		if p.Guard.Problem != nil && same == nil {
@@ -32,7 +33,7 @@ func lostAccess(before, after requestTrace) (out []string) {
 		}
 		lost := append(c.lostRules(), c.lostHeaderTrust(same)...)
 		if same == nil || !p.equals(*same) {
-			lost = slices.Concat(c.lostAuthn(), c.lostAddresses(), lost, c.lostOtherFields(same))
+			lost = slices.Concat(c.lostAuthn(), c.lostAddressRules(), lost, c.lostOtherFields(same))
 		}
 		for _, text := range lost {
 			out = append(out, p.String()+": "+text)
@@ -43,16 +44,16 @@ func lostAccess(before, after requestTrace) (out []string) {
 
 // successor returns the policy as it is after the change, or nil if it no longer applies to the request.
 func (c policyChange) successor() *enforcedPolicy {
-	if at := slices.IndexFunc(c.after.guards, c.hasSameName); at >= 0 {
-		return &c.after.guards[at]
+	if at := slices.IndexFunc(c.after.accessPolicies, c.hasSameName); at >= 0 {
+		return &c.after.accessPolicies[at]
 	}
 	return nil
 }
 
 func (g enforcedPolicy) hasSameName(other enforcedPolicy) bool { return g.String() == other.String() }
 
-// equals reports whether g and other are the same version of a policy. Policies with authentication exceptions never
-// compare equal by spec, because exceptions depend on the request.
+// equals reports whether two policies have the same content, and so the same checks. If both specs are known, a policy
+// with skipAuthentication entries is never equal, because the effect of those entries depends on the request.
 func (g enforcedPolicy) equals(other enforcedPolicy) bool {
 	if g.spec != nil && other.spec != nil {
 		return g.text == other.text && len(g.Guard.Exceptions) == 0
@@ -60,16 +61,17 @@ func (g enforcedPolicy) equals(other enforcedPolicy) bool {
 	return g.Policy == other.Policy && g.Guard.Digest == other.Guard.Digest
 }
 
-// mayReplace reports whether q, a policy after the change, can count as this policy's replacement. q must have the same
-// name, or be new to the request.
+// mayReplace reports whether q, a policy after the change, can count as the replacement of c's policy. Either q has the
+// same name, or it did not apply to the request before the change.
 func (c policyChange) mayReplace(q enforcedPolicy) bool {
-	return c.hasSameName(q) || !slices.ContainsFunc(c.before.guards, q.hasSameName)
+	return c.hasSameName(q) || !slices.ContainsFunc(c.before.accessPolicies, q.hasSameName)
 }
 
-// describeField describes a field of the policy, and the values that replace it after the change.
+// describeField returns a field's name and current value, followed by its different values in the policies that may
+// replace c's policy.
 func (c policyChange) describeField(field string) string {
 	var instead []string
-	for _, q := range c.after.guards {
+	for _, q := range c.after.accessPolicies {
 		if value := q.valueOf(field); value != "" && value != c.valueOf(field) && c.mayReplace(q) {
 			instead = append(instead, value)
 		}
@@ -81,8 +83,8 @@ func (c policyChange) describeField(field string) string {
 	return text
 }
 
-// has reports whether the policy sets a field.
-func (g enforcedPolicy) has(field string) bool {
+// setsField reports whether the policy sets a field.
+func (g enforcedPolicy) setsField(field string) bool {
 	return slices.ContainsFunc(g.Settings, func(s record.Setting) bool { return s.Field == field })
 }
 
@@ -94,8 +96,8 @@ func (g enforcedPolicy) valueOf(field string) string {
 	return ""
 }
 
-// addresses returns the ranges that a policy allows and denies for all requests.
-func (g enforcedPolicy) addresses() (allow, deny []string) {
+// addressRules returns the ranges that a policy allows and denies for all requests.
+func (g enforcedPolicy) addressRules() (allow, deny []string) {
 	if g.spec != nil && g.access.Addresses != nil {
 		if g.access.Satisfy == policyv1.SatisfyAny && g.access.Authentication != nil {
 			return nil, g.access.Addresses.Deny
@@ -115,8 +117,8 @@ func textsOf(ranges []netip.Prefix) (out []string) {
 	return out
 }
 
-// trustedRanges returns the address ranges whose clients need no authentication.
-func (g enforcedPolicy) trustedRanges() []string {
+// authnExemptRanges returns the address ranges whose clients need no authentication.
+func (g enforcedPolicy) authnExemptRanges() []string {
 	if g.spec == nil || g.access.Satisfy != policyv1.SatisfyAny || g.access.Addresses == nil {
 		return nil
 	}
@@ -125,19 +127,19 @@ func (g enforcedPolicy) trustedRanges() []string {
 
 // allowsOnly reports whether the policy denies all addresses outside the given ranges.
 func (g enforcedPolicy) allowsOnly(ranges []string) bool {
-	allow, _ := g.addresses()
+	allow, _ := g.addressRules()
 	return len(allow) > 0 && rangesWithin(allow, ranges)
 }
 
-func (c policyChange) lostAddresses() (out []string) {
-	allow, deny := c.addresses()
-	if len(allow) > 0 && !slices.ContainsFunc(c.after.guards,
+func (c policyChange) lostAddressRules() (out []string) {
+	allow, deny := c.addressRules()
+	if len(allow) > 0 && !slices.ContainsFunc(c.after.accessPolicies,
 		func(q enforcedPolicy) bool { return q.allowsOnly(allow) }) {
 		out = append(out, c.describeField("addresses.allow"))
 	}
 	var denied []string
-	for _, q := range c.after.guards {
-		_, own := q.addresses()
+	for _, q := range c.after.accessPolicies {
+		_, own := q.addressRules()
 		denied = append(denied, own...)
 	}
 	if !rangesWithin(deny, denied) {
@@ -146,26 +148,28 @@ func (c policyChange) lostAddresses() (out []string) {
 	return out
 }
 
-// lostRules describes the policy's rules as a loss, unless every client that they deny is still denied after the
-// change.
+// lostRules reports the policy's field "rules" as lost, unless every client that those rules deny is still denied after
+// the change.
 func (c policyChange) lostRules() []string {
-	if slices.ContainsFunc(c.after.guards, func(q enforcedPolicy) bool { return len(c.forgeableHeaders(q)) > 0 }) {
-		// A sample's header could then mean either the client's value or the verified value.
+	if slices.ContainsFunc(c.after.accessPolicies, func(q enforcedPolicy) bool { return len(c.forgeableHeaders(q)) > 0 }) {
+		// A client can now forge a header that used to be verified. The header's value in a sample request is then
+		// ambiguous, so compare all rules, not only those that the sample matches.
 		c.before.sampled, c.after.sampled = false, false
 	}
-	was := c.before.rules(c.String(), fieldRules)
+	was := c.before.applicableRules(c.String(), fieldRules)
 	keeps := func(q enforcedPolicy) bool {
-		return q.has(fieldRules) && admitsNoMore(c.after.rules(q.String(), fieldRules), was) &&
-			// lostHeaderTrust reports the successor's forgeable headers.
+		return q.setsField(fieldRules) && admitsNoMore(c.after.applicableRules(q.String(), fieldRules), was) &&
+			// If q is this policy's successor, lostHeaderTrust reports its forgeable headers instead.
 			(c.hasSameName(q) || len(c.forgeableHeaders(q)) == 0)
 	}
-	if !c.has(fieldRules) || admitsNoMore(admitAll, was) || slices.ContainsFunc(c.after.guards, keeps) {
+	if !c.setsField(fieldRules) || admitsNoMore(admitAll, was) || slices.ContainsFunc(c.after.accessPolicies, keeps) {
 		return nil
 	}
 	return []string{c.describeField(fieldRules)}
 }
 
-// lostOtherFields describes the weakened spec fields that no other method checks. same is the policy's successor.
+// lostOtherFields describes the weakened spec fields that the other methods of policyChange do not check. The parameter
+// same is the policy after the change, or nil if it no longer applies.
 func (c policyChange) lostOtherFields(same *enforcedPolicy) []string {
 	if c.spec == nil || same != nil && same.spec == nil {
 		return nil
@@ -193,19 +197,19 @@ func (g enforcedPolicy) authnMethods() (out []string) {
 			out = append(out, fieldAuthn+"."+name)
 		}
 	}
-	return distinct(out)
+	return sortedUnique(out)
 }
 
-// lostAuthn describes how the change admits clients that the policy's authentication denies today.
+// lostAuthn describes how the change admits clients that the policy's authentication denies before the change.
 func (c policyChange) lostAuthn() []string {
 	if !c.Guard.Authenticates && len(c.authnMethods()) == 0 {
 		return nil
 	}
 	var least []string
-	for _, q := range c.after.guards {
+	for _, q := range c.after.accessPolicies {
 		lost, related := c.authnLosses(q)
-		if q.allowsOnly(c.trustedRanges()) || related && len(lost) == 0 {
-			return c.lostHeaders()
+		if q.allowsOnly(c.authnExemptRanges()) || related && len(lost) == 0 {
+			return c.lostInjectedHeaders()
 		}
 		if related && c.mayReplace(q) && (least == nil || len(lost) < len(least)) {
 			least = lost
@@ -225,13 +229,13 @@ func (c policyChange) lostAuthn() []string {
 	return least
 }
 
-// authnLosses describes how the authentication of q admits more clients than this policy's authentication. related is
-// false if the two policies share no authentication method, or if a spec is unknown.
+// authnLosses describes how the authentication of q admits more clients than that of c's policy. related is false if
+// the two policies share no authentication method, or if the spec of either is unknown.
 func (c policyChange) authnLosses(q enforcedPolicy) (out []string, related bool) {
 	if c.spec == nil || q.spec == nil {
 		return nil, false
 	}
-	addsMethod := !rangesWithin(q.trustedRanges(), c.trustedRanges())
+	addsMethod := !rangesWithin(q.authnExemptRanges(), c.authnExemptRanges())
 	for _, method := range q.authnMethods() {
 		if !slices.Contains(c.authnMethods(), method) {
 			addsMethod = true
@@ -242,9 +246,9 @@ func (c policyChange) authnLosses(q enforcedPolicy) (out []string, related bool)
 	if addsMethod {
 		out = append(out, fmt.Sprintf("%s, by satisfy (%s)", fieldAuthn, q.valueOf("satisfy")))
 	}
-	for _, e := range c.after.rules(q.String(), fieldExceptions) {
-		if !admitsNoMore([]record.AccessRule{e}, c.before.rules(c.String(), fieldExceptions)) {
-			out = append(out, fmt.Sprintf("%s, by %s (%s)", fieldAuthn, fieldExceptions, e.Text))
+	for _, e := range c.after.applicableRules(q.String(), fieldSkipAuthn) {
+		if !admitsNoMore([]record.AccessRule{e}, c.before.applicableRules(c.String(), fieldSkipAuthn)) {
+			out = append(out, fmt.Sprintf("%s, by %s (%s)", fieldAuthn, fieldSkipAuthn, e.Text))
 		}
 	}
 	return slices.Compact(out), related
@@ -268,25 +272,27 @@ func (c policyChange) methodLosses(method string, q enforcedPolicy) []string {
 	return out
 }
 
-// isAtLeastAsStrict reports whether the claim condition now equals was, except that it may accept fewer values.
+// isAtLeastAsStrict reports whether a new condition on a token claim equals the old one, except that it may accept
+// fewer values.
 func isAtLeastAsStrict(now, was policyv1.Claim) bool {
 	values := now.AnyOf
 	now.AnyOf = was.AnyOf
 	return isSubset(values, was.AnyOf) && reflect.DeepEqual(now, was)
 }
 
-// lostHeaders describes the headers that the policy sets today, and that a client could set after the change.
-func (c policyChange) lostHeaders() (out []string) {
-	for _, name := range c.headersSet() {
-		if !slices.ContainsFunc(c.after.guards,
-			func(q enforcedPolicy) bool { return slices.Contains(q.headersSet(), name) }) {
+// lostInjectedHeaders describes the headers that the policy sets before the change, and that no policy sets after it,
+// so that a client could forge them.
+func (c policyChange) lostInjectedHeaders() (out []string) {
+	for _, name := range c.injectedHeaderNames() {
+		if !slices.ContainsFunc(c.after.accessPolicies,
+			func(q enforcedPolicy) bool { return slices.Contains(q.injectedHeaderNames(), name) }) {
 			out = append(out, "the header "+name+", which a client could then set")
 		}
 	}
 	return out
 }
 
-func (g enforcedPolicy) headersSet() []string {
+func (g enforcedPolicy) injectedHeaderNames() []string {
 	if g.Guard.Headers == nil {
 		return nil
 	}

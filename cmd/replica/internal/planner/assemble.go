@@ -13,16 +13,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// assemble builds the snapshots before and after the change. A replay needs all records, because a logged request may
-// go to any host.
-func (c *comparison) assemble(newer map[record.Key]*record.Content, replay bool) error {
+// assembleSnapshots builds the snapshots before and after the change. It assembles only the affected records if it can.
+// The replay of an access log needs all records, because a logged request may go to any host.
+func (c *comparison) assembleSnapshots(newer map[record.Key]*record.Content, replay bool) error {
 	if !replay && !c.compileAll {
-		if done, err := c.assembleExcerpt(newer); done || err != nil {
+		if done, err := c.assembleAffectedRecords(newer); done || err != nil {
 			return err
 		}
 	}
 	cluster := c.result.Cluster
-	if c.global {
+	if c.changesGlobalPolicy {
 		cluster = ""
 	}
 	records := c.State.Copy(cluster)
@@ -30,13 +30,13 @@ func (c *comparison) assemble(newer map[record.Key]*record.Content, replay bool)
 		return err
 	}
 	c.before, c.affectedRoutes = newSnapshot(records.Assemble(nil)), changedRoutes(newer, records)
-	c.setAfter(records, newer)
+	c.assembleAfterSnapshot(records, newer)
 	return nil
 }
 
-// assembleExcerpt assembles only the records that the change can affect. It returns false if those records cannot be
+// assembleAffectedRecords assembles only the records that the change can affect. It returns false if those records cannot be
 // determined, or if assembling them without the change does not reproduce the live configuration.
-func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done bool, _ error) {
+func (c *comparison) assembleAffectedRecords(newer map[record.Key]*record.Content) (done bool, _ error) {
 	x, ok := c.State.Excerpt(newer)
 	if !ok {
 		return false, nil
@@ -57,11 +57,11 @@ func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done
 	for _, k := range x.Changed {
 		c.affectedRoutes[routeOf(k)] = true
 	}
-	c.setAfter(x.Records, newer)
+	c.assembleAfterSnapshot(x.Records, newer)
 	return true, nil
 }
 
-func (c *comparison) setAfter(records assemble.Records, newer map[record.Key]*record.Content) {
+func (c *comparison) assembleAfterSnapshot(records assemble.Records, newer map[record.Key]*record.Content) {
 	c.after = c.before
 	if len(newer) > 0 {
 		c.after = newSnapshot(records.Assemble(newer))
@@ -74,8 +74,8 @@ func routeOf(k record.Key) (o record.Object) {
 	return o
 }
 
-// changedRoutes returns the routes among the records that a change writes. It returns nil if the change also writes
-// records that can affect other routes.
+// changedRoutes returns the routes among the records that a change writes. It returns nil, meaning that any route may
+// be affected, if the change also writes records that unchanged routes may depend on.
 func changedRoutes(newer map[record.Key]*record.Content, live assemble.Records) map[record.Object]bool {
 	out := map[record.Object]bool{}
 	for k := range newer {
@@ -89,17 +89,17 @@ func changedRoutes(newer map[record.Key]*record.Content, live assemble.Records) 
 	return out
 }
 
-// bytesPerItem is an upper estimate of the memory that a plan needs for one compiled object, or for one record in both
+// planBytesPerItem is an upper estimate of the memory that a plan needs for one compiled object, or for one record in both
 // snapshots. TestMeasurePlan measures the actual use.
-const bytesPerItem = 16 << 10
+const planBytesPerItem = 16 << 10
 
 // checkMemory returns an error if the given number of objects or records might make the replica run out of memory.
 func (c *change) checkMemory(items int) error {
-	need := int64(items) * bytesPerItem
+	need := int64(items) * planBytesPerItem
 	if c.FreeMemory == nil || need <= c.FreeMemory() {
 		return nil
 	}
-	runtime.GC() // The last collection may have counted the memory of an earlier plan.
+	runtime.GC() // The last measurement may still include the memory of an earlier plan.
 	if room := c.FreeMemory(); need > room {
 		return Errorf(http.StatusUnprocessableEntity, "this plan may need %d MiB of memory, and the replica has %d MiB "+
 			"to spare: give it more, or check the manifests with fleetgate translate", need>>20+1, max(room, 0)>>20)

@@ -23,13 +23,13 @@ import (
 // change holds a proposal, converted to the watch events that the cluster would deliver if the proposal were applied.
 type change struct {
 	Live
-	events    []event.Event
-	changed   map[string]bool            // the names of the objects in events
-	positions map[event.Ref]string       // where each object appears in the manifests
-	applied   map[event.Ref]event.Object // the objects in the manifests
-	fetched   map[event.Ref]event.Object // objects read from the API server; nil if the object does not exist
-	global    bool                       // The proposal changes a global policy.
-	result    plan.Result
+	events              []event.Event
+	changed             map[string]bool            // the names of the objects in events
+	manifestPositions   map[event.Ref]string       // where each object appears in the manifests
+	manifestObjects     map[event.Ref]event.Object // the objects in the manifests
+	fetched             map[event.Ref]event.Object // objects read from the API server; nil if the object does not exist
+	changesGlobalPolicy bool                       // The proposal changes a global policy.
+	result              plan.Result
 	// certificates holds the problems.Certificate of each compiled Secret, keyed by translate.SecretContext.
 	certificates sync.Map
 }
@@ -39,23 +39,24 @@ func newChange(live Live, p plan.Proposal) (*change, error) {
 		return nil, Errorf(http.StatusRequestEntityTooLarge, "the change has %d objects, the limit is %d", n,
 			plan.MaxObjects)
 	}
-	c := &change{Live: live, changed: map[string]bool{}, positions: map[event.Ref]string{},
-		applied: map[event.Ref]event.Object{}, fetched: map[event.Ref]event.Object{},
+	c := &change{Live: live, changed: map[string]bool{}, manifestPositions: map[event.Ref]string{},
+		manifestObjects: map[event.Ref]event.Object{}, fetched: map[event.Ref]event.Object{},
 		result: plan.Result{Cluster: p.Cluster}}
 	if live.Paused {
 		c.addNote("the cluster is paused: this plan leaves out what has changed there since, which takes effect at resume")
 	}
-	// New objects must be younger than all live objects, even if the cluster's clock is ahead.
+	// Date new objects an hour ahead, so that they are younger than all live objects even if the cluster's clock is
+	// ahead.
 	created := metav1.NewTime(time.Now().Add(time.Hour))
 	for _, o := range p.Objects {
-		if err := c.apply(o, created); err != nil {
+		if err := c.addManifestEvent(o, created); err != nil {
 			return nil, err
 		}
 	}
 	for _, ref := range c.withNamespaceContents(p.Deleted) {
-		c.remove(ref)
+		c.addDeleteEvent(ref)
 	}
-	c.assumePods()
+	c.addPlaceholderEndpoints()
 	return c, nil
 }
 
@@ -80,8 +81,8 @@ func (c *change) liveObject(ref event.Ref) event.Object {
 	return o
 }
 
-// apply adds a create or update event for a manifest, unless the cluster already has an identical object.
-func (c *change) apply(m plan.Object, created metav1.Time) error {
+// addManifestEvent adds a create or update event for a manifest, unless the cluster already has an identical object.
+func (c *change) addManifestEvent(m plan.Object, created metav1.Time) error {
 	kind := kinds.Named(m.Kind)
 	if kind.Name == "" {
 		return Errorf(http.StatusBadRequest, "this replica does not know the kind %q: use its release of fleetgate",
@@ -92,7 +93,7 @@ func (c *change) apply(m plan.Object, created metav1.Time) error {
 		return Errorf(http.StatusBadRequest, "%s: not the JSON of a %s", m.Place, m.Kind)
 	}
 	e := event.Of(o)
-	c.positions[e.Ref()], c.applied[e.Ref()] = m.Place, o
+	c.manifestPositions[e.Ref()], c.manifestObjects[e.Ref()] = m.Place, o
 	old := c.liveObject(e.Ref())
 	switch {
 	case old == nil:
@@ -100,7 +101,7 @@ func (c *change) apply(m plan.Object, created metav1.Time) error {
 		o.SetGeneration(1)
 		o.SetCreationTimestamp(created)
 		c.addEvent(e, "create")
-	case !merge(old, o, m.Unlabel):
+	case !mergeLiveFields(old, o, m.Unlabel):
 		o.SetUID(old.GetUID())
 		o.SetGeneration(old.GetGeneration() + 1)
 		o.SetCreationTimestamp(old.GetCreationTimestamp())
@@ -109,8 +110,8 @@ func (c *change) apply(m plan.Object, created metav1.Time) error {
 	return nil
 }
 
-// addEvent adds an event, and lists it in the result. It does not list a created or changed Secret or ConfigMap,
-// because that would let a caller confirm a guess of the content.
+// addEvent adds an event, and lists it in the result. It does not list a created or changed Secret or ConfigMap: a
+// caller could otherwise submit a guess of the content, and learn from the list whether the guess is right.
 func (c *change) addEvent(e event.Event, action string) {
 	c.events, c.changed[e.Ref().String()] = append(c.events, e), true
 	if action == "delete" || !translate.ByName(e.Kind) {
@@ -118,9 +119,9 @@ func (c *change) addEvent(e event.Event, action string) {
 	}
 }
 
-// merge copies into o the fields of its live version that `kubectl apply` would keep. It reports whether the two
-// objects are then the same.
-func merge(old, o event.Object, unlabel []string) (same bool) {
+// mergeLiveFields copies into the manifest's object o the fields of its live version, old, that `kubectl apply` would
+// keep. It reports whether the two objects are then the same.
+func mergeLiveFields(old, o event.Object, unlabel []string) (same bool) {
 	switch o := o.(type) {
 	case *corev1.Namespace:
 		return mergeLabels(old, o, unlabel)
@@ -131,12 +132,13 @@ func merge(old, o event.Object, unlabel []string) (same bool) {
 		return ok && mergeService(was.Spec, &o.Spec)
 	}
 	if kind := kinds.Named(event.Of(o).Kind); !kind.Is(kinds.Custom) {
-		return !kind.Is(kinds.ByName) && sameSlice(old, o)
+		return !kind.Is(kinds.ByName) && sameEndpointSlice(old, o)
 	}
 	return api.SpecHash(old) == api.SpecHash(o)
 }
 
-// mergeLabels is like merge, but handles only labels.
+// mergeLabels copies into o the labels of old, except those that o sets or unlabel lists. It reports whether the labels
+// of the two objects are then the same.
 func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
 	labels := map[string]string{}
 	maps.Copy(labels, old.GetLabels())
@@ -146,7 +148,8 @@ func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
 	return maps.Equal(labels, old.GetLabels())
 }
 
-// mergeService is like merge, but handles only the Service fields that the compiler reads.
+// mergeService copies the cluster IP and the IP families from old, unless s sets them. It reports whether the two specs
+// then agree in the fields that the compiler reads.
 func mergeService(old corev1.ServiceSpec, s *corev1.ServiceSpec) (same bool) {
 	s.ClusterIP = cmp.Or(s.ClusterIP, old.ClusterIP)
 	if len(s.IPFamilies) == 0 {
@@ -173,8 +176,8 @@ func (c *change) withNamespaceContents(refs []event.Ref) []event.Ref {
 	return slices.Concat(refs, contents)
 }
 
-// remove adds a delete event, unless the object is known not to exist.
-func (c *change) remove(ref event.Ref) {
+// addDeleteEvent adds a delete event, unless the object is known not to exist.
+func (c *change) addDeleteEvent(ref event.Ref) {
 	mayExist := c.Objects.Get(ref) != nil || translate.ByName(ref.Kind) && c.Read != nil
 	if mayExist && !c.changed[ref.String()] {
 		c.addEvent(event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, "delete")

@@ -17,13 +17,13 @@ import (
 
 // The limits on reading Secrets and ConfigMaps from an API server.
 const (
-	maxReads      = 10_000
-	parallelReads = 4
+	maxAPIReads         = 10_000
+	maxParallelAPIReads = 4
 )
 
-// compile returns the records that the change writes, with a nil value for each record that it deletes. Only the owner
-// of a namespace has its Secrets, so a replica cannot reproduce all live records. compile therefore considers only the
-// records that the change recompiles, and reads the Secrets that those records need.
+// compile returns the records that the change writes, with a nil value for each record that it deletes. Only the
+// replica that compiles a namespace caches its Secrets, so this replica cannot reproduce all live records. compile
+// therefore considers only the records that the change recompiles, and fetches the Secrets that those records need.
 func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, error) {
 	if len(c.events) == 0 {
 		return nil, nil
@@ -36,11 +36,11 @@ func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, e
 		if r.widen(t) {
 			continue
 		}
-		if err := c.readMissing(ctx, t); err != nil {
+		if err := c.fetchMissingObjects(ctx, t); err != nil {
 			return nil, err
 		}
 		if !r.widen(t) { // Loading a Secret recompiles every record that reads it, which may widen the scope.
-			return c.changedRecords(t.Compiler, t.visited), ctx.Err()
+			return c.changedRecords(t.Compiler, t.compiledRecords), ctx.Err()
 		}
 	}
 }
@@ -48,8 +48,8 @@ func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, e
 // trialCompile is a compiler that has received the live objects within a compileScope, and then the change.
 type trialCompile struct {
 	*translate.Compiler
-	visited  map[record.Key]bool // for each compiled record: whether the change caused its compilation
-	supplied map[event.Ref]bool  // the received live objects of kinds that are read on demand, such as Secrets
+	compiledRecords map[record.Key]bool // for each compiled record: whether the change caused its compilation
+	supplied        map[event.Ref]bool  // the live Secrets and ConfigMaps that the compiler was given
 }
 
 func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, error) {
@@ -58,13 +58,13 @@ func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, e
 		return trialCompile{}, err
 	}
 	objects, changed := &overlay{live: c.Objects}, false
-	t := trialCompile{translate.New(c.config(ctx, objects)), map[record.Key]bool{}, map[event.Ref]bool{}}
+	t := trialCompile{translate.New(c.compilerConfig(ctx, objects)), map[record.Key]bool{}, map[event.Ref]bool{}}
 	for _, e := range events {
 		if translate.ByName(e.Kind) && !e.Unknown {
 			t.supplied[e.Ref()] = true
 		}
 	}
-	t.Observe(func(k record.Key) { t.visited[k] = changed })
+	t.Observe(func(k record.Key) { t.compiledRecords[k] = changed })
 	t.Apply(events)
 	t.UpdateReferenced(referenced)
 	if ctx.Err() != nil {
@@ -73,10 +73,11 @@ func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, e
 	changed = true
 	for _, e := range c.events {
 		objects.set(e)
-		// The compiler ignores the deletion of a Secret that it never read, so mark the readers here.
+		// The compiler ignores the deletion of a Secret that it never loaded, so mark the records that refer to a
+		// deleted object as changed here.
 		if e.Object == nil {
 			for _, k := range t.Readers(e.Ref()) {
-				t.visited[k] = true
+				t.compiledRecords[k] = true
 			}
 		}
 	}
@@ -84,7 +85,7 @@ func (c *change) runTrial(ctx context.Context, r *compileScope) (trialCompile, e
 	return t, ctx.Err()
 }
 
-func (c *change) config(ctx context.Context, objects *overlay) translate.Config {
+func (c *change) compilerConfig(ctx context.Context, objects *overlay) translate.Config {
 	cfg := c.Compiler
 	cfg.Owns = func(string) bool { return true }
 	if !c.compileAll {
@@ -132,8 +133,9 @@ func (o *overlay) slices(namespace, service string) []event.Event {
 	return append(kept, o.changed.Slices(namespace, service)...)
 }
 
-// readMissing fetches and compiles the objects that visited records need but the replica has not cached.
-func (c *change) readMissing(ctx context.Context, t trialCompile) error {
+// fetchMissingObjects fetches the Secrets and ConfigMaps that the recompiled records need but the replica has not
+// cached, and gives them to the trial compiler.
+func (c *change) fetchMissingObjects(ctx context.Context, t trialCompile) error {
 	var unread []event.Ref
 	for total := 0; c.Read != nil && ctx.Err() == nil; {
 		added, _ := t.Requests()
@@ -142,7 +144,7 @@ func (c *change) readMissing(ctx context.Context, t trialCompile) error {
 			if t.supplied[ref] || c.changed[ref.String()] {
 				return true
 			}
-			needs := slices.ContainsFunc(t.Readers(ref), func(k record.Key) bool { return t.visited[k] })
+			needs := slices.ContainsFunc(t.Readers(ref), func(k record.Key) bool { return t.compiledRecords[k] })
 			if needs {
 				needed = append(needed, ref)
 			}
@@ -152,11 +154,11 @@ func (c *change) readMissing(ctx context.Context, t trialCompile) error {
 			break
 		}
 		total += len(needed)
-		if total > maxReads {
+		if total > maxAPIReads {
 			return Errorf(http.StatusUnprocessableEntity, "the change needs more than %d Secrets and ConfigMaps of "+
-				"the cluster: pass fewer files with -f", maxReads)
+				"the cluster: pass fewer files with -f", maxAPIReads)
 		}
-		events, err := c.read(ctx, needed)
+		events, err := c.fetchObjects(ctx, needed)
 		if err != nil {
 			return Errorf(http.StatusServiceUnavailable, "cluster %s: %w", c.result.Cluster, err)
 		}
@@ -165,10 +167,10 @@ func (c *change) readMissing(ctx context.Context, t trialCompile) error {
 	return nil
 }
 
-// read fetches objects, and returns them as events. It reads each object from the API server only once per plan.
-func (c *change) read(ctx context.Context, refs []event.Ref) ([]event.Event, error) {
+// fetchObjects fetches objects, and returns them as events. It reads each object from the API server only once per plan.
+func (c *change) fetchObjects(ctx context.Context, refs []event.Ref) ([]event.Event, error) {
 	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(parallelReads)
+	reads.SetLimit(maxParallelAPIReads)
 	events := make([]event.Event, len(refs))
 	for i, ref := range refs {
 		events[i] = event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}

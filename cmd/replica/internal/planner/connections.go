@@ -74,15 +74,15 @@ func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Re
 		if len(kept[chain.Name]) == 0 {
 			closing.Why = "their listener or TLSRoute is no longer served"
 		}
-		if c.isNew(closing) {
+		if c.firstSeen(closing) {
 			c.result.Connections.Add(closing)
 		}
 	}
 	return nil
 }
 
-// noteFleet adds a note if the change may replace the pods of a Gateway.
-func (c *comparison) noteFleet(gateway record.Key) {
+// notePodReplacement adds a note if the change may replace the pods of a Gateway.
+func (c *comparison) notePodReplacement(gateway record.Key) {
 	old, now := c.before.infrastructure(gateway), c.after.infrastructure(gateway)
 	if old != nil && now != nil && !reflect.DeepEqual(old, now) {
 		c.addNote("the EnvoyFleet or the infrastructure of Gateway %s changes: if that replaces its pods, all their "+

@@ -24,13 +24,14 @@ func (c *comparison) findRouteConflicts(at port, before, after explain.Answer, r
 	}
 }
 
-// reportShadowed reports a match whose sample request does not reach it after the change.
-func (c *comparison) reportShadowed(m explain.Match, a explain.Answer, r plan.Request) {
+// reportShadowedMatch handles a route match whose sample request is taken by another match after the change. If the
+// match belongs to a changed route, it adds a route conflict or a note to the result.
+func (c *comparison) reportShadowedMatch(m explain.Match, a explain.Answer, r plan.Request) {
 	switch {
 	case !c.changed[nameOfRoute(m.Object)]:
 	case slices.Contains(a.Others, m.Name):
 		c.addRouteConflict(a.Object, plan.Wins, m.Object, r)
-	case c.isNew(m.Name):
+	case c.firstSeen(m.Name):
 		c.addNote("no sample reaches %s: it was tried with %s", m.Name, r)
 	}
 }
@@ -38,7 +39,7 @@ func (c *comparison) reportShadowed(m explain.Match, a explain.Answer, r plan.Re
 func (c *comparison) addRouteConflict(own record.Object, effect string, other record.Object, r plan.Request) {
 	route, against := nameOfRoute(own), nameOfRoute(other)
 	if route != "" && !c.changed[route] && own.Namespace != other.Namespace &&
-		c.isNew([3]string{route, effect, against}) {
+		c.firstSeen([3]string{route, effect, against}) {
 		c.result.Routes.Add(plan.Contest{Route: route, Effect: effect, Against: against, Request: r})
 	}
 }

@@ -18,7 +18,7 @@ import (
 // differences reports whether a client or a backend could tell two traces of a request apart, and names the settings
 // that differ. It ignores which route handles the request.
 func differences(a, b requestTrace) (settings []string, differs bool) {
-	if !slices.Equal(summaries(a.Outcomes, true), summaries(b.Outcomes, true)) {
+	if !slices.Equal(summarizeOutcomes(a.Outcomes, true), summarizeOutcomes(b.Outcomes, true)) {
 		return nil, true
 	}
 	if a.Route != "" && b.Route != "" {
@@ -35,9 +35,9 @@ func differences(a, b requestTrace) (settings []string, differs bool) {
 		!slices.Equal(slices.Sorted(slices.Values(a.Requires)), slices.Sorted(slices.Values(b.Requires)))
 }
 
-// summaries describes outcomes without their reasons, sorted. If targets is set, it includes the host, path and
-// redirect location, which depend on the request.
-func summaries(outcomes []explain.Outcome, targets bool) (out []string) {
+// summarizeOutcomes returns one text for each outcome, sorted and without the outcome's reason. If targets is set, the
+// texts include the host, path and redirect location, which vary from request to request.
+func summarizeOutcomes(outcomes []explain.Outcome, targets bool) (out []string) {
 	for _, o := range outcomes {
 		text := fmt.Sprintf("%s %.4g %d", o.Action, o.Percent, o.Status)
 		if o.Action == explain.Forward {
@@ -52,9 +52,9 @@ func summaries(outcomes []explain.Outcome, targets bool) (out []string) {
 	return out
 }
 
-// ruleAspects lists the parts of a route rule that outcomes do not show. Each function extracts its part from an Envoy
-// route.
-var ruleAspects = []struct {
+// routeFieldExtractors lists the settings of a route rule that an explain.Outcome does not show. Each entry has a
+// function that extracts its setting from an Envoy route.
+var routeFieldExtractors = []struct {
 	name    string
 	extract func(*routev3.Route) proto.Message
 }{
@@ -85,7 +85,7 @@ var ruleAspects = []struct {
 }
 
 func ruleDifferences(a, b *routev3.Route) (out []string) {
-	for _, aspect := range ruleAspects {
+	for _, aspect := range routeFieldExtractors {
 		if a != nil && b != nil && !proto.Equal(aspect.extract(a), aspect.extract(b)) {
 			out = append(out, aspect.name)
 		}
@@ -95,35 +95,36 @@ func ruleDifferences(a, b *routev3.Route) (out []string) {
 
 // policyDifferences names the policy fields whose values differ between two traces.
 func policyDifferences(a, b requestTrace) []string {
-	before, after := valuesOf(a.Answer, ""), valuesOf(b.Answer, "")
+	before, after := policyValuesByField(a.Answer, ""), policyValuesByField(b.Answer, "")
 	both := maps.Clone(before)
 	maps.Copy(both, after)
 	selective := selectorDifferences(a, b)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(field string) bool {
-		if field == fieldRules || field == fieldExceptions || field == fieldLimits {
+		if field == fieldRules || field == fieldSkipAuthn || field == fieldRateLimits {
 			return !slices.Contains(selective, field)
 		}
-		return slices.Equal(before[field], after[field]) || sameSpecs(a, b, field)
+		return slices.Equal(before[field], after[field]) || specifySameValue(a, b, field)
 	})
 }
 
-// leafDifferences names the changed leaf fields of policies, except for leaves inside a field that is already named. It
-// omits the leaves that select requests or clusters.
+// leafDifferences returns the paths of the innermost (leaf) policy fields that differ between two traces. It omits the
+// fields inside those that named already lists, and the fields that only select requests or clusters.
 func leafDifferences(a, b requestTrace, named []string) []string {
-	paths := changedPaths(a.traffic, b.traffic)
-	for _, p := range a.guards {
+	paths := changedPaths(a.trafficSettings, b.trafficSettings)
+	for _, p := range a.accessPolicies {
 		if q := (policyChange{p, a, b}).successor(); q != nil && p.spec != nil && q.spec != nil && p.text != q.text {
 			paths = append(paths, slices.DeleteFunc(changedPaths(p.leaves, q.leaves), func(path string) bool {
 				return !isWithinField(path, fieldAuthn) && path != "global.until"
 			})...)
 		}
 	}
-	return slices.DeleteFunc(distinct(paths), func(path string) bool {
+	return slices.DeleteFunc(sortedUnique(paths), func(path string) bool {
 		return slices.ContainsFunc(named, func(field string) bool { return isWithinField(path, field) })
 	})
 }
 
-// isReportOnly reports whether a policy is in Report mode. Its other settings then appear under different field names.
+// isReportOnly reports whether a policy is in Report mode. Only such a policy has the setting "mode", and its other
+// settings then appear under different field names.
 func isReportOnly(p explain.Policy) bool {
 	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
 }
@@ -136,8 +137,8 @@ func settingsInEffect(p explain.Policy) []explain.Setting {
 	return slices.DeleteFunc(slices.Clone(p.Settings), func(s explain.Setting) bool { return s.OverriddenBy != "" })
 }
 
-// valuesOf returns the effective values of each field in the policies of a kind. An empty kind means all policies.
-func valuesOf(a explain.Answer, kind string) map[string][]string {
+// policyValuesByField returns the effective values of each field in the policies of a kind. An empty kind means all policies.
+func policyValuesByField(a explain.Answer, kind string) map[string][]string {
 	out := map[string][]string{}
 	for _, p := range a.Policies {
 		for _, s := range settingsInEffect(p) {
@@ -149,8 +150,8 @@ func valuesOf(a explain.Answer, kind string) map[string][]string {
 	return out
 }
 
-// displayAnswers calls displayAnswer for two answers. If their texts are equal, it appends the values of the
-// AccessPolicy fields that differ.
+// displayAnswers calls displayAnswer for two answers. If their texts are equal, it appends the values of the given
+// AccessPolicy fields to each text, to show how the answers differ.
 func displayAnswers(before, after explain.Answer, r plan.Request, fields []string) (was, is plan.Answer) {
 	was, is = displayAnswer(before, r), displayAnswer(after, r)
 	if was.Text == is.Text {
@@ -161,8 +162,8 @@ func displayAnswers(before, after explain.Answer, r plan.Request, fields []strin
 }
 
 func describeFields(a explain.Answer, fields []string) (text string) {
-	values := valuesOf(a, record.AccessPolicy)
-	values[fieldLimits] = effectsOf(a, fieldLimits)
+	values := policyValuesByField(a, record.AccessPolicy)
+	values[fieldRateLimits] = effectsOf(a, fieldRateLimits)
 	for _, field := range fields {
 		if len(values[field]) > 0 {
 			text += fmt.Sprintf("; %s (%s)", field, strings.Join(values[field], "; "))
@@ -171,8 +172,8 @@ func describeFields(a explain.Answer, fields []string) (text string) {
 	return text
 }
 
-// displayAnswer returns the parts of an answer that are safe to show. It removes fixed bodies, which may come from any
-// ConfigMap, and the query of a logged request, which may hold credentials.
+// displayAnswer returns the parts of an answer that are safe to show. It removes the bodies of fixed responses, which
+// may come from any ConfigMap, and the query of a logged request, which may hold credentials.
 func displayAnswer(a explain.Answer, r plan.Request) plan.Answer {
 	a.Outcomes = slices.Clone(a.Outcomes)
 	for i := range a.Outcomes {
@@ -192,16 +193,16 @@ func withoutQuery(target string) string {
 	return target
 }
 
-// maxGroups limits the number of groups of differences, and so the memory that replaying a log takes.
-const maxGroups = 100_000
+// maxDifferenceGroups limits the number of groups of differences, and so the memory that replaying a log takes.
+const maxDifferenceGroups = 100_000
 
-// addDifference adds count requests to a group of differences. A group holds the requests with the same routes and
-// answers, and with the same path if path is not empty.
+// addDifference records count requests whose answer changes. Requests are grouped into one entry of the result if they
+// have the same Gateway, routes, outcomes and differing settings, and the same path argument, which may be empty.
 func (c *comparison) addDifference(r plan.Request, path string, count int, before, after plan.Answer,
 	settings []string) {
 	c.result.Counts.Different += count
-	key := fmt.Sprint(r.Gateway, "\n", before.Route, "\n", after.Route, summaries(before.Outcomes, false),
-		summaries(after.Outcomes, false), settings, path)
+	key := fmt.Sprint(r.Gateway, "\n", before.Route, "\n", after.Route, summarizeOutcomes(before.Outcomes, false),
+		summarizeOutcomes(after.Outcomes, false), settings, path)
 	if len(before.Outcomes) == 0 {
 		key += before.Text
 	}
@@ -209,12 +210,12 @@ func (c *comparison) addDifference(r plan.Request, path string, count int, befor
 		key += "\n" + after.Text
 	}
 	list := &c.result.Requests
-	at, known := c.groups[key]
+	at, known := c.differenceGroups[key]
 	switch {
 	case known && at < len(list.Items):
 		list.Items[at].Count += count
-	case !known && len(c.groups) < maxGroups:
-		c.groups[key] = list.Total
+	case !known && len(c.differenceGroups) < maxDifferenceGroups:
+		c.differenceGroups[key] = list.Total
 		list.Add(plan.Difference{Request: r, Count: count, Before: before, After: after, Settings: settings})
 	}
 }

@@ -20,7 +20,8 @@ func (c *comparison) addLosses(object string, lost []string) {
 	}
 }
 
-// findGatewayLosses compares the Gateways and ListenerSets among the records that the change writes.
+// findGatewayLosses adds to the result the protection that changed Gateways and ListenerSets would lose. newer holds
+// the records that the change writes.
 func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
 		before, _ := c.before.InEffect("", k)
@@ -28,8 +29,8 @@ func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 		switch was := before.Value.(type) {
 		case *record.Gateway:
 			if now, stays := after.Value.(*record.Gateway); stays {
-				c.addLosses("Gateway "+c.gatewayName(k), slices.Concat(lostParameters(c.before.specOf(k), c.after.specOf(k)),
-					lostFilters(was.Listeners, now.Listeners), lostAuthorities(was, now)))
+				c.addLosses("Gateway "+c.gatewayName(k), slices.Concat(lostFleetProtection(c.before.specOf(k), c.after.specOf(k)),
+					lostFilters(was.Listeners, now.Listeners), portsWithAddedClientCAs(was, now)))
 			}
 		case *record.ListenerSet:
 			if now, stays := after.Value.(*record.ListenerSet); stays {
@@ -39,9 +40,9 @@ func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 	}
 }
 
-// lostParameters describes the protection lost between two versions of a Gateway's merged EnvoyFleets. Invalid
+// lostFleetProtection describes the protection lost between two versions of a Gateway's merged EnvoyFleets. Invalid
 // parameters lose nothing, because they leave the fleet unchanged.
-func lostParameters(was, now *spec) (out []string) {
+func lostFleetProtection(was, now *spec) (out []string) {
 	if was == nil || now == nil {
 		return nil
 	}
@@ -51,12 +52,12 @@ func lostParameters(was, now *spec) (out []string) {
 	return out
 }
 
-// findWiderAllowances lists the changed EnvoyFleets that allow Gateways to request more than before. It compares the
-// objects, because no record holds spec.allowed.
+// findWiderAllowances lists the changed EnvoyFleets whose spec.allowed permits Gateways more than before. It compares
+// the Kubernetes objects, because no compiled record holds spec.allowed.
 func (c *comparison) findWiderAllowances() {
 	read := func(f *fleetv1.EnvoyFleet) leafValues {
 		text, _ := json.Marshal(f.Spec) // The spec was decoded from JSON, so it encodes.
-		return envoyFleetTable.read(text)
+		return envoyFleetTable.parseLeaves(text)
 	}
 	for _, e := range c.events {
 		now, isFleet := e.Object.(*fleetv1.EnvoyFleet)
@@ -69,8 +70,8 @@ func (c *comparison) findWiderAllowances() {
 	}
 }
 
-// lostFilters describes the listeners on which a filter is removed or changed. It skips a listener with invalid
-// filters, because that listener answers 500.
+// lostFilters describes the listeners on which a filter is removed or changed. It skips a listener whose new filters
+// are invalid, because that listener answers every request with 500, and so exposes nothing.
 func lostFilters(was, now []record.Listener) (out []string) {
 	for _, old := range was {
 		at := slices.IndexFunc(now, func(l record.Listener) bool {
@@ -90,9 +91,9 @@ func lostFilters(was, now []record.Listener) (out []string) {
 	return out
 }
 
-// lostAuthorities describes the ports that accept client certificates from an additional CA. If a port stops asking for
-// certificates, the loss is reported for its requests instead.
-func lostAuthorities(was, now *record.Gateway) (out []string) {
+// portsWithAddedClientCAs describes the ports that accept client certificates from an additional CA after the change.
+// If a port stops asking for certificates, the loss is reported for its sample requests instead.
+func portsWithAddedClientCAs(was, now *record.Gateway) (out []string) {
 	for _, l := range now.Listeners {
 		before, after := clientValidationAt(was.Frontend, l.Port), clientValidationAt(now.Frontend, l.Port)
 		if before == nil || after == nil || l.Protocol != "HTTPS" && l.Protocol != "TLS" {
@@ -102,7 +103,7 @@ func lostAuthorities(was, now *record.Gateway) (out []string) {
 			out = append(out, fmt.Sprint("the authorities of client certificates on port ", l.Port))
 		}
 	}
-	return distinct(out)
+	return sortedUnique(out)
 }
 
 func clientValidationAt(f *record.Frontend, port int32) *record.ClientValidation {

@@ -24,7 +24,7 @@ func fleetOf(gateway record.Key) string {
 	return record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
 }
 
-// port is where clients connect to a Gateway.
+// port identifies a port of a Gateway, with its URL scheme.
 type port struct {
 	gateway record.Key
 	scheme  string
@@ -54,9 +54,9 @@ func (s snapshot) matchesByHost(gateway record.Key) (map[virtualHost][]explain.M
 	return out, err
 }
 
-// gatewaysWithSpecEdits returns the Gateways that an edit of a policy or an EnvoyFleet may affect. Their xDS resources
-// may stay the same, for example if a policy names another password Secret. The Gateways are found through newer, since
-// editing a policy also rewrites the records of its targets.
+// gatewaysWithSpecEdits returns the Gateways that an edit of a policy or an EnvoyFleet may affect. Comparing xDS
+// resources would miss some of them, for example if a policy only names another password Secret. Editing a policy also
+// rewrites the records of its targets, so the Gateways are found through newer, the records that the change writes.
 func (c *comparison) gatewaysWithSpecEdits(newer map[record.Key]*record.Content) map[record.Key]bool {
 	out, edits := map[record.Key]bool{}, false
 	for k := range newer {
@@ -89,7 +89,7 @@ func (c *comparison) gatewaysWithSpecEdits(newer map[record.Key]*record.Content)
 // compareGateway finds the effects of the change on one Gateway. If list is set, it also lists the sample requests
 // whose answers differ.
 func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, list bool) error {
-	c.noteFleet(gateway)
+	c.notePodReplacement(gateway)
 	old, now := c.before.Resources(fleetOf(gateway)), c.after.Resources(fleetOf(gateway))
 	same := func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version }
 	if !c.editedGateways[gateway] && slices.EqualFunc(old, now, same) {

@@ -11,20 +11,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addRollouts adds the rollouts of global policies to the records that the change writes. If there are any, the plan
+// addGlobalPolicyRollouts adds the rollouts of global policies to the records that the change writes. If there are any, the plan
 // covers all clusters.
-func (c *change) addRollouts(newer map[record.Key]*record.Content) error {
+func (c *change) addGlobalPolicyRollouts(newer map[record.Key]*record.Content) error {
 	rollouts, err := globals.Preview(c.Home, c.State, newer, time.Now())
 	if err != nil || len(rollouts) == 0 {
 		return err
 	}
 	maps.Copy(newer, rollouts)
-	c.global = true
+	c.changesGlobalPolicy = true
 	return nil
 }
 
-// noteGlobals reports where each changed global policy would apply, or why it would not be enforced.
-func (c *comparison) noteGlobals(newer map[record.Key]*record.Content) {
+// noteGlobalPolicies reports where each changed global policy would apply, or why it would not be enforced.
+func (c *comparison) noteGlobalPolicies(newer map[record.Key]*record.Content) {
 	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
 		s, _ := c.after.PolicyStatus(k)
 		if !s.Global {
@@ -33,7 +33,7 @@ func (c *comparison) noteGlobals(newer map[record.Key]*record.Content) {
 		ref := event.Ref{Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name}
 		switch reason, message := globals.PredictStatus(c.Home, c.RolloutOrder, c.after.State, k, time.Now()); {
 		case reason != "":
-			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.positions[ref], Reason: reason,
+			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.manifestPositions[ref], Reason: reason,
 				Message: message})
 		case message != "":
 			c.addNote("%s %s", ref, message)

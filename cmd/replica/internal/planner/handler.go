@@ -18,17 +18,17 @@ import (
 
 // The limits of a request.
 const (
-	maxDuration   = 10 * time.Minute
-	idleTimeout   = 30 * time.Second // the longest pause that a client may make while it sends the body
-	maxEntryBytes = 1 << 20          // the size of one access log entry
+	maxPlanDuration  = 10 * time.Minute
+	bodyIdleTimeout  = 30 * time.Second // the longest pause that a client may make while it sends the body
+	maxLogEntryBytes = 1 << 20          // the size of one access log entry
 )
 
 // Handler answers POST /v1/plan with a plan.Result.
 type Handler struct {
 	// Live returns the current state of a cluster. Its errors come from Errorf.
 	Live func(ctx context.Context, cluster string) (Live, error)
-	// FindRemote returns the replica that computes the plans for a cluster, or nil if this replica does. The field may
-	// be nil.
+	// FindRemote returns a function that forwards a cluster's plan requests to another replica, or nil if this replica
+	// computes them. FindRemote itself may be nil.
 	FindRemote func(cluster string) Remote
 
 	planMu sync.Mutex // planMu lets this replica compute one plan at a time, because a plan can take much memory.
@@ -39,11 +39,11 @@ type Remote func(ctx context.Context, body io.Reader) (json.RawMessage, error)
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	ctx, cancel := context.WithTimeout(req.Context(), maxDuration)
+	ctx, cancel := context.WithTimeout(req.Context(), maxPlanDuration)
 	defer cancel()
 	control := http.NewResponseController(w)
 	result, err := h.dispatch(ctx, &requestBody{from: req.Body, control: control})
-	_ = control.SetWriteDeadline(time.Now().Add(idleTimeout))
+	_ = control.SetWriteDeadline(time.Now().Add(bodyIdleTimeout))
 	var refusal statusError
 	switch {
 	case err == nil:
@@ -59,7 +59,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// dispatch computes a plan on a replica that reads the plan's cluster, which may be this replica.
+// dispatch computes a plan on this replica, or forwards the request to the replica that watches the plan's cluster.
 func (h *Handler) dispatch(ctx context.Context, b *requestBody) (any, error) {
 	p, err := b.proposal()
 	if err != nil {
@@ -110,20 +110,20 @@ func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *requestBody) (*p
 	return &c.result, err
 }
 
-// replay compares the answers to the logged requests in the rest of the body. It sorts the largest groups of
-// differences first.
+// replay compares the answers before and after the change for the access log entries in the rest of the body. It then
+// sorts the groups of differences by their number of requests, largest first.
 func (c *comparison) replay(ctx context.Context, gateway string, b *requestBody) error {
 	r, err := newReplay(c, gateway)
 	for n := 0; err == nil; n++ {
 		var e accesslog.Entry
-		if more, err := b.next(&e, maxEntryBytes); !more {
+		if more, err := b.next(&e, maxLogEntryBytes); !more {
 			slices.SortStableFunc(c.result.Requests.Items, func(a, b plan.Difference) int { return b.Count - a.Count })
 			return err
 		}
 		if n == accesslog.MaxEntries {
 			return Errorf(http.StatusRequestEntityTooLarge, "the log has more than %d different requests", n)
 		}
-		err = cmp.Or(r.add(e), ctx.Err())
+		err = cmp.Or(r.compareEntry(e), ctx.Err())
 	}
 	return err
 }
@@ -137,12 +137,12 @@ type requestBody struct {
 }
 
 // Read implements io.Reader. The read deadline applies only during the call, because planning may take longer than
-// idleTimeout between two calls.
+// bodyIdleTimeout between two calls.
 func (b *requestBody) Read(p []byte) (int, error) {
 	if b.control == nil {
 		return b.from.Read(p)
 	}
-	_ = b.control.SetReadDeadline(time.Now().Add(idleTimeout))
+	_ = b.control.SetReadDeadline(time.Now().Add(bodyIdleTimeout))
 	n, err := b.from.Read(p)
 	if err == nil || errors.Is(err, io.EOF) {
 		_ = b.control.SetReadDeadline(time.Time{})

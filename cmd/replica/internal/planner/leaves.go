@@ -19,8 +19,9 @@ type leafValues map[string]any
 // the leaf is absent.
 type leafRule func(was, now any) bool
 
-// A ruleTable holds the leafRule for each leaf field of one kind. In its paths, "[]" marks a list of objects. A list is
-// compared as a whole, so all its leaves must be in the same row. A leaf without a row has the rule mustNotChange.
+// A ruleTable holds the leafRule for each leaf field of one Kubernetes kind. In its paths, "[]" marks a list of
+// objects. A list is compared as a whole, so all fields inside it must be in the same row. A leaf that no row lists is
+// treated like one with the rule mustNotChange.
 type ruleTable struct {
 	rows        []ruleRow
 	rules       map[string]leafRule // by leaf path
@@ -35,7 +36,7 @@ type ruleRow struct {
 // rowOf returns a row that applies one rule to a space-separated list of paths.
 func rowOf(keeps leafRule, paths string) ruleRow { return ruleRow{keeps, strings.Fields(paths)} }
 
-func newTable(rows ...ruleRow) *ruleTable {
+func newRuleTable(rows ...ruleRow) *ruleTable {
 	t := &ruleTable{rows, map[string]leafRule{}, map[string]bool{}}
 	for _, r := range rows {
 		for _, path := range r.paths {
@@ -49,22 +50,22 @@ func newTable(rows ...ruleRow) *ruleTable {
 	return t
 }
 
-// read returns the leaves of a JSON-encoded spec. Empty text has no leaves.
-func (t *ruleTable) read(text []byte) leafValues {
+// parseLeaves returns the leaves of a JSON-encoded spec. Empty text has no leaves.
+func (t *ruleTable) parseLeaves(text []byte) leafValues {
 	var spec map[string]any
 	_ = json.Unmarshal(text, &spec) // The compiler wrote the text, so it is valid JSON.
 	out := leafValues{}
-	t.collect(out, "", spec)
+	t.collectLeaves(out, "", spec)
 	return out
 }
 
-// collect adds the leaves of a JSON object. A nested object that has a row of its own also becomes a leaf, with the
-// value true, to record that it exists.
-func (t *ruleTable) collect(into leafValues, prefix string, object map[string]any) {
+// collectLeaves adds the leaves of a JSON object to into. A nested object that has a rule of its own also becomes a
+// leaf, with the value true, to record that the object exists.
+func (t *ruleTable) collectLeaves(into leafValues, prefix string, object map[string]any) {
 	for name, value := range object {
 		path := prefix + name
 		if fields, isObject := value.(map[string]any); isObject && t.parentPaths[path] {
-			t.collect(into, path+".", fields)
+			t.collectLeaves(into, path+".", fields)
 			if t.rules[path] != nil {
 				into[path] = true
 			}
@@ -128,11 +129,13 @@ func mayShrink(was, now any) bool {
 // mayGrow is the rule for a leaf that may gain values or be added, but must not lose values.
 func mayGrow(was, now any) bool { return mayShrink(now, was) }
 
-// mayNarrow is like mayShrink, for a list that admits all values when it is absent.
-func mayNarrow(was, now any) bool { return len(itemsOf(was)) == 0 || mayShrinkNotEmpty(was, now) }
+// mayNarrow is the rule for a list that admits all values when it is absent. The list may be added or lose values, but
+// must not gain values or be removed.
+func mayNarrow(was, now any) bool { return len(itemsOf(was)) == 0 || mayShrinkButNotToEmpty(was, now) }
 
-// mayShrinkNotEmpty is like mayShrink, for a list that has default values when it is absent.
-func mayShrinkNotEmpty(was, now any) bool { return len(itemsOf(now)) > 0 && mayShrink(was, now) }
+// mayShrinkButNotToEmpty is the rule for a list that has default values when it is absent. The list may lose values,
+// but must not gain values or become empty.
+func mayShrinkButNotToEmpty(was, now any) bool { return len(itemsOf(now)) > 0 && mayShrink(was, now) }
 
 func itemsOf(value any) []any {
 	if items, isList := value.([]any); isList || value == nil {
@@ -141,9 +144,9 @@ func itemsOf(value any) []any {
 	return []any{value}
 }
 
-// mayIncrease returns the rule for an enum leaf. order lists its values from least to most protective, and absent is
-// its default.
-func mayIncrease(absent string, order ...string) leafRule {
+// mayGetStricter returns the rule for an enum leaf that may only become more protective. order lists the enum's values
+// from least to most protective, and absent is its default.
+func mayGetStricter(absent string, order ...string) leafRule {
 	rank := func(value any) int { return slices.Index(order, fmt.Sprint(cmp.Or(value, any(absent)))) }
 	return func(was, now any) bool { return rank(was) >= 0 && rank(now) >= rank(was) }
 }

@@ -15,46 +15,47 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// maxHosts limits the hosts tried for a log line without a host. If the line's backend has this many hosts, the line is
-// undecided.
-const maxHosts = 32
+// maxCandidateHosts limits how many hosts are tried for an ingress-nginx log line that names no host. If this many
+// hosts lead to the line's backend, the line is counted as undecided.
+const maxCandidateHosts = 32
 
 // upstreamsOf returns the upstream names that ingress-nginx uses for a backend: one with the port number, and one with
 // the port name.
 func (r *replay) upstreamsOf(b explain.Backend) []string {
 	b.Endpoints = 0
-	if names, ok := r.upstreams[b]; ok {
+	if names, ok := r.upstreamsByBackend[b]; ok {
 		return names
 	}
 	prefix, ref := b.Namespace+"-"+b.Name+"-", event.Ref{Kind: "Service", Namespace: b.Namespace, Name: b.Name}
 	names := []string{prefix + strconv.Itoa(b.Port)}
-	if s, ok := cmp.Or(r.applied[ref], r.liveObject(ref)).(*corev1.Service); ok {
+	if s, ok := cmp.Or(r.manifestObjects[ref], r.liveObject(ref)).(*corev1.Service); ok {
 		for _, p := range s.Spec.Ports {
 			if int(p.Port) == b.Port && p.Name != "" {
 				names = append(names, prefix+p.Name)
 			}
 		}
 	}
-	r.upstreams[b] = names
+	r.upstreamsByBackend[b] = names
 	return names
 }
 
-// addHosts records the hostname of a virtual host for each backend to which its matches forward.
-func (r *replay) addHosts(at virtualHost, matches []explain.Match) {
+// indexHostsByUpstream adds a virtual host's hostname to r.hosts, under the upstream name of each backend to which the
+// given matches forward.
+func (r *replay) indexHostsByUpstream(at virtualHost, matches []explain.Match) {
 	for _, m := range matches {
 		for _, b := range m.Backends() {
 			for _, name := range r.upstreamsOf(b) {
-				if known := r.hosts[name]; len(known) < maxHosts && !slices.Contains(known, sampleHost(at.domain)) {
-					r.hosts[name] = append(known, sampleHost(at.domain))
-					slices.Sort(r.hosts[name])
+				if known := r.hostsByUpstream[name]; len(known) < maxCandidateHosts && !slices.Contains(known, sampleHost(at.domain)) {
+					r.hostsByUpstream[name] = append(known, sampleHost(at.domain))
+					slices.Sort(r.hostsByUpstream[name])
 				}
 			}
 		}
 	}
 }
 
-// verdict says whether Fleetgate would do what ingress-nginx did. If a request is tried on several ports, the highest
-// verdict wins.
+// verdict says whether Fleetgate would do what ingress-nginx did. If a request is tried on several ports, the verdict
+// with the highest value is used.
 type verdict int
 
 const (
@@ -70,15 +71,16 @@ type verdictExample struct {
 	answer  explain.Answer
 }
 
-// addNginx compares the answer after the change with the answer that ingress-nginx gave. A log line without a host is
-// tried with each host that leads to its backend, and counts only if all hosts give the same verdict.
-func (r *replay) addNginx(e accesslog.Entry) error {
+// compareNginxEntry compares Fleetgate's answer after the change with the answer that ingress-nginx logged. A log line
+// without a host is tried with each host that leads to its backend, and is undecided unless all hosts give the same
+// verdict.
+func (r *replay) compareNginxEntry(e accesslog.Entry) error {
 	counts, hosts := &r.result.Counts, []string{e.Host}
-	if e.Host == "" && len(r.hosts[e.Nginx.Upstream]) > 0 {
-		hosts = r.hosts[e.Nginx.Upstream]
+	if e.Host == "" && len(r.hostsByUpstream[e.Nginx.Upstream]) > 0 {
+		hosts = r.hostsByUpstream[e.Nginx.Upstream]
 	}
 	noBackend := e.Nginx.Upstream == "" || e.Nginx.Upstream == accesslog.DefaultUpstream
-	if e.Host == "" && noBackend || len(hosts) >= maxHosts {
+	if e.Host == "" && noBackend || len(hosts) >= maxCandidateHosts {
 		counts.Undecided += e.Count
 		return nil
 	}
@@ -205,8 +207,9 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 	return disagrees
 }
 
-// verdictOnStatus is like verdictOn, for a status that may come from either ingress-nginx or a backend. checks says
-// whether Fleetgate applies an access check to the request.
+// verdictOnStatus compares a logged HTTP status with one outcome of Fleetgate's answer, if the log does not tell
+// whether ingress-nginx or a backend sent the status. checks says whether Fleetgate applies an access check to the
+// request.
 func verdictOnStatus(status int, o explain.Outcome, checks bool) verdict {
 	refused := status == http.StatusUnauthorized || status == http.StatusForbidden
 	switch {

@@ -1,7 +1,7 @@
 // Package planner predicts the effect of changed manifests on the running Gateways. It compiles the change against the
-// objects that the replica has read. It then assembles a copy of the live records with and without the result, and
-// compares the two. Both steps cover only the objects that the change can affect. The planner writes nothing, and holds
-// the replica's locks only while it copies.
+// objects that the replica has read. It then assembles two configurations from a copy of the live records, one with the
+// compiled change and one without, and compares them. Compiling and assembling cover only the objects that the change
+// can affect. The planner writes nothing, and holds the replica's locks only while it copies data.
 package planner
 
 import (
@@ -33,7 +33,7 @@ type Live struct {
 	// Read fetches an object of a kind that is read on demand, such as a Secret. Nil means that Objects has all
 	// objects.
 	Read func(context.Context, event.Ref) (event.Object, error)
-	// Open decrypts a live Secret. A plan looks only at the certificate in it.
+	// Open decrypts the record of a live Secret. A plan uses only the certificate in it, never the private key.
 	Open func(sealed, additional []byte) ([]byte, error)
 
 	compileAll bool // Tests set compileAll to compile and assemble everything, not only the affected objects.
@@ -56,9 +56,9 @@ func Errorf(status int, format string, args ...any) error {
 // snapshot is the assembled configuration before or after the change.
 type snapshot struct {
 	*assemble.State
-	tracer *explain.Tracer
-	home   string               // the cluster that holds global policies, or "" if their specs are not needed
-	specs  map[record.Key]*spec // the cache of specOf
+	tracer      *explain.Tracer
+	homeCluster string               // the cluster that holds global policies, or "" if their specs are not needed
+	specs       map[record.Key]*spec // the cache of specOf
 }
 
 func newSnapshot(s *assemble.State) snapshot {
@@ -68,12 +68,12 @@ func newSnapshot(s *assemble.State) snapshot {
 // comparison computes one plan.
 type comparison struct {
 	*change
-	before, after  snapshot
-	affectedRoutes map[record.Object]bool // the routes that may answer differently; nil means any route
-	groups         map[string]int         // the index of each group of differences (see addDifference)
-	seenFindings   map[any]bool           // the findings that isNew has seen
-	editedGateways map[record.Key]bool    // the result of gatewaysWithSpecEdits
-	variantCount   int                    // the request variants tried so far, limited by maxPlanVariants
+	before, after    snapshot
+	affectedRoutes   map[record.Object]bool // the routes that may answer differently; nil means any route
+	differenceGroups map[string]int         // by group key: the group's index in result.Requests
+	seenFindings     map[any]bool           // the findings that firstSeen has seen
+	editedGateways   map[record.Key]bool    // the result of gatewaysWithSpecEdits
+	variantCount     int                    // the request variants tried so far, limited by maxPlanVariants
 }
 
 // newComparison compiles a proposal, and computes the whole plan except for the replay of an access log.
@@ -84,22 +84,22 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	}
 	newer, err := ch.compile(ctx)
 	if err == nil {
-		err = ch.addRollouts(newer)
+		err = ch.addGlobalPolicyRollouts(newer)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c := &comparison{change: ch, groups: map[string]int{}, seenFindings: map[any]bool{}}
-	if err := c.assemble(newer, p.Replay); err != nil {
+	c := &comparison{change: ch, differenceGroups: map[string]int{}, seenFindings: map[any]bool{}}
+	if err := c.assembleSnapshots(newer, p.Replay); err != nil {
 		return nil, err
 	}
-	c.before.home, c.after.home = c.Home.Cluster, c.Home.Cluster
+	c.before.homeCluster, c.after.homeCluster = c.Home.Cluster, c.Home.Cluster
 	c.findRefusals()
 	c.findGatewayLosses(newer)
 	c.findWiderAllowances()
 	c.noteCertificates(newer, time.Now())
-	c.noteGlobals(newer)
-	c.noteRules(newer)
+	c.noteGlobalPolicies(newer)
+	c.noteFailingRouteRules(newer)
 	c.editedGateways = c.gatewaysWithSpecEdits(newer)
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
@@ -109,8 +109,8 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	return c, nil
 }
 
-// isNew reports whether a finding occurs for the first time.
-func (c *comparison) isNew(finding any) bool {
+// firstSeen reports whether this is its first call with the given finding, and remembers the finding.
+func (c *comparison) firstSeen(finding any) bool {
 	known := c.seenFindings[finding]
 	c.seenFindings[finding] = true
 	return !known

@@ -124,7 +124,7 @@ func TestBadRequests(t *testing.T) {
 			"JSON of a Service"},
 		{`{"cluster": "east", "replay": true, "gateway": "a/b"}`, http.StatusBadRequest, "no Gateway a/b"},
 		{`{"cluster": "east", "deleted": [` + deletions + `{}]}`, http.StatusRequestEntityTooLarge, "50001 objects"},
-		{`{"cluster": "east", "replay": true} {"target": "` + strings.Repeat("a", 2*maxEntryBytes),
+		{`{"cluster": "east", "replay": true} {"target": "` + strings.Repeat("a", 2*maxLogEntryBytes),
 			http.StatusRequestEntityTooLarge, "larger than 1 MiB"},
 	} {
 		if w := s.post([]byte(c.body)); w.Code != c.status || !strings.Contains(w.Body.String(), c.says) {

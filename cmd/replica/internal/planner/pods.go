@@ -12,10 +12,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// assumePods gives a ready endpoint to each port that the change adds to a Service with a selector. Kubernetes creates
+// addPlaceholderEndpoints gives a ready endpoint to each port that the change adds to a Service with a selector. Kubernetes creates
 // the EndpointSlices only after the change is applied, so a plan would otherwise say that every new Service answers
 // 503.
-func (c *change) assumePods() {
+func (c *change) addPlaceholderEndpoints() {
 	for _, e := range c.events {
 		s, ok := e.Object.(*corev1.Service)
 		if !ok || len(s.Spec.Selector) == 0 {
@@ -63,8 +63,8 @@ func samePort(a, b corev1.ServicePort) bool {
 	return reflect.DeepEqual(a, b)
 }
 
-// sameSlice reports whether two objects are EndpointSlices with the same content.
-func sameSlice(x, y event.Object) bool {
+// sameEndpointSlice reports whether two objects are EndpointSlices with the same content.
+func sameEndpointSlice(x, y event.Object) bool {
 	a, isSlice := x.(*discoveryv1.EndpointSlice)
 	b, bothAre := y.(*discoveryv1.EndpointSlice)
 	sameLabel := func(label string) bool { return a.Labels[label] == b.Labels[label] }

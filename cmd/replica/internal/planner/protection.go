@@ -20,14 +20,14 @@ import (
 // findLosses lists the checks that a request has to pass before the change, but not after it.
 func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
 	route := nameOfRoute(after.Object)
-	// The requests of a deleted route may fall through to a route that was always unprotected and has other backends.
-	// That is not a loss.
+	// The requests of a deleted route may fall through to an unchanged route with other backends. That route's backends
+	// were reachable without the checks all along, so this is not a loss.
 	fallsThrough := route != nameOfRoute(before.Object) && !c.changed[route] && !shareBackend(before.Answer, after.Answer)
 	if fallsThrough || !slices.ContainsFunc(after.Outcomes, servesContent) {
 		return
 	}
 	for _, lost := range lostChecks(before, after) {
-		if c.isNew([2]string{route, lost}) {
+		if c.firstSeen([2]string{route, lost}) {
 			c.result.Protection.Add(plan.Loss{Route: route, Lost: lost, Request: r})
 		}
 	}
@@ -36,13 +36,13 @@ func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
 // requestTrace is the path of a request through a Gateway, with the policies that apply to the request.
 type requestTrace struct {
 	explain.Answer
-	snapshot snapshot
-	gateway  record.Key
-	guards   []enforcedPolicy
-	traffic  leafValues // the effective settings of the request's TrafficPolicies
-	fleet    *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
-	// sampled means that the trace represents only the requests that its policies treat like this request, and that
-	// other traces cover the rest. Otherwise the trace represents all requests of its route match.
+	snapshot        snapshot
+	gateway         record.Key
+	accessPolicies  []enforcedPolicy
+	trafficSettings leafValues // the effective settings of the request's TrafficPolicies
+	fleetSpec       *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
+	// sampled means that the trace stands only for the requests that match the same policy rules as this request; other
+	// traces cover the remaining requests. Otherwise the trace stands for all requests of its route match.
 	sampled bool
 }
 
@@ -51,10 +51,10 @@ func (s snapshot) newTrace(gateway record.Key, a explain.Answer, sampled bool) r
 		sampled}
 }
 
-// lostChecks describes the checks of the trace before that are missing from the trace after, or may be weaker there.
+// lostChecks describes the checks that apply to a request before the change, and are missing or may be weaker after it.
 func lostChecks(before, after requestTrace) []string {
-	return slices.Concat(lostAccess(before, after), lostRequirements(before.Answer, after.Answer),
-		lostClientAddress(before, after), lostTraffic(before, after))
+	return slices.Concat(lostAccessChecks(before, after), lostRequirements(before.Answer, after.Answer),
+		clientAddressLosses(before, after), trafficAndCORSLosses(before, after))
 }
 
 // servesContent reports whether an outcome gives the client content, or will once the backend has a pod.
@@ -95,31 +95,31 @@ func externalAuthDiffers(a, b explain.Answer) bool {
 	return a.Authorizers != "" && b.Authorizers != "" && a.Authorizers != b.Authorizers
 }
 
-// lostClientAddress reports a change in how the client's address is determined, if a policy on the request reads that
+// clientAddressLosses reports a change in how the client's address is determined, if a policy on the request reads that
 // address.
-func lostClientAddress(before, after requestTrace) []string {
-	if before.fleet == nil || after.fleet == nil || before.fleet.text == after.fleet.text {
+func clientAddressLosses(before, after requestTrace) []string {
+	if before.fleetSpec == nil || after.fleetSpec == nil || before.fleetSpec.text == after.fleetSpec.text {
 		return nil
 	}
 	reads := slices.Contains(before.Requires, explain.AllowedAddress) ||
-		slices.ContainsFunc(before.guards, func(g enforcedPolicy) bool { return len(g.trustedRanges()) > 0 }) ||
+		slices.ContainsFunc(before.accessPolicies, func(g enforcedPolicy) bool { return len(g.authnExemptRanges()) > 0 }) ||
 		slices.ContainsFunc(before.Selectors, func(s explain.Selector) bool {
-			return s.Field != fieldLimits && len(s.Addresses) > 0
+			return s.Field != fieldRateLimits && len(s.Addresses) > 0
 		})
 	decides := func(path string) bool { return slices.Contains(clientAddressRow.paths, path) }
-	if reads && slices.ContainsFunc(changedPaths(before.fleet.leaves, after.fleet.leaves), decides) {
+	if reads && slices.ContainsFunc(changedPaths(before.fleetSpec.leaves, after.fleetSpec.leaves), decides) {
 		return []string{"how the client's address is determined"}
 	}
 	return nil
 }
 
-// lostTraffic describes the additional access to the backend that changed TrafficPolicies or CORS settings give a
-// client.
-func lostTraffic(before, after requestTrace) (out []string) {
+// trafficAndCORSLosses describes the changes of TrafficPolicies and CORS settings that give a client more access to the
+// same backend.
+func trafficAndCORSLosses(before, after requestTrace) (out []string) {
 	if !shareBackend(before.Answer, after.Answer) {
 		return nil
 	}
-	for _, text := range trafficPolicyTable.describeLosses("", before.traffic, after.traffic) {
+	for _, text := range trafficPolicyTable.describeLosses("", before.trafficSettings, after.trafficSettings) {
 		out = append(out, record.TrafficPolicy+": "+text)
 	}
 	was, now := corsLeaves(before.Taken), corsLeaves(after.Taken)

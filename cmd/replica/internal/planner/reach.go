@@ -15,23 +15,23 @@ import (
 
 // compileScope selects the live objects that a compiler needs for a change.
 //
-// It starts with the objects whose records can depend on the change, which follow from the changed kinds. It also needs
-// the objects on which those records depend, and only compiling reveals them. So the scope widens until a trial
-// compilation reads nothing outside it.
+// It starts with the objects whose records can depend on the change; the kinds of the changed objects determine which
+// those are. The compiler also needs the other objects on which those records depend, and only compiling reveals them.
+// So the scope is widened until a trial compilation reads no object outside it.
 type compileScope struct {
 	*change
 	wholeCluster bool
-	// affected holds the namespaces whose records can depend on the change. The value says whether the namespace's
+	// affectedNamespaces holds the namespaces whose records can depend on the change. The value says whether the namespace's
 	// unchanged routes can depend on it too.
-	affected       map[string]bool
-	readNamespaces map[string]bool    // the namespaces whose objects are in scope, except for routes
-	routes         map[event.Ref]bool // individual routes that are in scope
-	allGateways    bool               // All Gateways are in scope.
+	affectedNamespaces map[string]bool
+	namespacesInScope  map[string]bool    // the namespaces whose objects are in scope, except for routes
+	routes             map[event.Ref]bool // individual routes that are in scope
+	allGateways        bool               // All Gateways are in scope.
 }
 
 func (c *change) newScope() *compileScope {
-	r := &compileScope{change: c, wholeCluster: c.compileAll, affected: map[string]bool{},
-		readNamespaces: map[string]bool{"": true}, routes: map[event.Ref]bool{}}
+	r := &compileScope{change: c, wholeCluster: c.compileAll, affectedNamespaces: map[string]bool{},
+		namespacesInScope: map[string]bool{"": true}, routes: map[event.Ref]bool{}}
 	shared := map[string]bool{} // the namespaces with a changed object that other namespaces may use
 	for _, e := range c.events {
 		switch {
@@ -42,7 +42,7 @@ func (c *change) newScope() *compileScope {
 			r.markAffected(e.Name, false)
 		case translate.Local(e.Kind):
 			r.markAffected(e.Namespace, true)
-		case slices.Contains(grantedKinds, e.Kind):
+		case slices.Contains(kindsNeedingReferenceGrant, e.Kind):
 			r.markAffected(e.Namespace, true)
 			r.markGrantees(e)
 			shared[e.Namespace] = true
@@ -61,17 +61,19 @@ func (c *change) newScope() *compileScope {
 	return r
 }
 
-// grantedKinds lists the kinds that affect another namespace only if a ReferenceGrant names that namespace.
-var grantedKinds = append(kinds.Names(kinds.MustExist),
+// kindsNeedingReferenceGrant lists the kinds whose objects affect another namespace only if a ReferenceGrant gives that
+// namespace access.
+var kindsNeedingReferenceGrant = append(kinds.Names(kinds.MustExist),
 	"TrafficPolicy", "ReferenceGrant")
 
 func isRoute(kind string) bool { return kinds.Named(kind).Record == record.KindRoute }
 
 func (r *compileScope) markAffected(namespace string, routes bool) {
-	r.affected[namespace], r.readNamespaces[namespace] = r.affected[namespace] || routes, true
+	r.affectedNamespaces[namespace], r.namespacesInScope[namespace] = r.affectedNamespaces[namespace] || routes, true
 }
 
-// markGrantees marks the namespaces to which a ReferenceGrant grants access as affected. It ignores other kinds.
+// markGrantees marks as affected the namespaces to which the ReferenceGrant in the event grants access. It ignores
+// events of other kinds.
 func (r *compileScope) markGrantees(e event.Event) {
 	if e.Kind != "ReferenceGrant" || e.Unpack() != nil || e.Object == nil {
 		return
@@ -86,10 +88,10 @@ func (r *compileScope) markGrantees(e event.Event) {
 }
 
 // markOverQuota marks all routes of a namespace as affected if the namespace may exceed its route limit, before or
-// after the change.
+// after the change. Adding or deleting one route can then change which of the others are accepted.
 func (r *compileScope) markOverQuota() {
 	limit := r.Compiler.Limits.Routes
-	for namespace, all := range r.affected {
+	for namespace, all := range r.affectedNamespaces {
 		if all || limit == 0 {
 			continue
 		}
@@ -99,7 +101,7 @@ func (r *compileScope) markOverQuota() {
 				n++
 			}
 		}
-		r.affected[namespace] = n > limit
+		r.affectedNamespaces[namespace] = n > limit
 	}
 }
 
@@ -117,14 +119,14 @@ func (r *compileScope) events() (out []event.Event) {
 	}
 	if r.wholeCluster || r.allGateways {
 		for e := range r.Objects.All() {
-			if r.wholeCluster || e.Kind == "Gateway" && !r.readNamespaces[e.Namespace] {
+			if r.wholeCluster || e.Kind == "Gateway" && !r.namespacesInScope[e.Namespace] {
 				add(e)
 			}
 		}
 	}
-	for namespace := range r.readNamespaces {
+	for namespace := range r.namespacesInScope {
 		for e := range r.Objects.In(namespace) {
-			if !r.wholeCluster && (!isRoute(e.Kind) || r.affected[namespace] || r.routes[e.Ref()]) {
+			if !r.wholeCluster && (!isRoute(e.Kind) || r.affectedNamespaces[namespace] || r.routes[e.Ref()]) {
 				add(e)
 			}
 		}
@@ -132,31 +134,32 @@ func (r *compileScope) events() (out []event.Event) {
 	return out
 }
 
-// referencedRecords returns the live records that the change can affect even if no route in scope refers to them. A
-// route in another namespace, or a rolled-back route, may still refer to them.
+// referencedRecords returns the live records that must be compiled even if no route in scope refers to them. The change
+// can affect them, and a route in another namespace, or a rolled-back route, may still use them.
 func (r *compileScope) referencedRecords() map[record.Key]bool {
 	out, needed := map[record.Key]bool{}, r.wholeCluster
-	for _, all := range r.affected {
+	for _, all := range r.affectedNamespaces {
 		needed = needed || all
 	}
 	if !needed {
 		return out
 	}
 	for k := range r.State.EachKey() {
-		if k.Cluster == r.result.Cluster && (r.wholeCluster || r.affected[k.Namespace]) {
+		if k.Cluster == r.result.Cluster && (r.wholeCluster || r.affectedNamespaces[k.Namespace]) {
 			out[k] = true
 		}
 	}
 	return out
 }
 
-// widen adds the objects that a trial compilation has read outside the scope, and reports whether there were any.
+// widen extends the scope by the objects outside it that a trial compilation tried to read, and reports whether there
+// were any.
 func (r *compileScope) widen(t trialCompile) (wider bool) {
 	if r.wholeCluster {
 		return false
 	}
-	for k, changed := range t.visited {
-		if _, affected := r.affected[k.Namespace]; !affected && !changed {
+	for k, changed := range t.compiledRecords {
+		if _, affected := r.affectedNamespaces[k.Namespace]; !affected && !changed {
 			continue
 		}
 		for _, ref := range t.Reads(k) {
@@ -165,11 +168,11 @@ func (r *compileScope) widen(t trialCompile) (wider bool) {
 			case ref.Kind == "Gateway" && ref.Namespace == "":
 				wider, r.allGateways = wider || !r.allGateways, true
 			case isRoute(ref.Kind):
-				if changed && !r.affected[ref.Namespace] && !r.routes[ref] && r.Objects.Get(ref) != nil {
-					wider, r.routes[ref], r.readNamespaces[ref.Namespace] = true, true, true
+				if changed && !r.affectedNamespaces[ref.Namespace] && !r.routes[ref] && r.Objects.Get(ref) != nil {
+					wider, r.routes[ref], r.namespacesInScope[ref.Namespace] = true, true, true
 				}
-			case !r.readNamespaces[ref.Namespace]:
-				wider, r.readNamespaces[ref.Namespace] = true, true
+			case !r.namespacesInScope[ref.Namespace]:
+				wider, r.namespacesInScope[ref.Namespace] = true, true
 			}
 		}
 	}

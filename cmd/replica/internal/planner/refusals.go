@@ -23,8 +23,8 @@ type refusal struct {
 }
 
 func (r refusal) finding() rootcause.Finding {
-	// A plan omits existing problems, so a listener that fails closed must not be grouped under another problem of the
-	// listener.
+	// Let only the refusals of AccessPolicies and of listeners that fail closed be grouped by root cause. A plan omits
+	// existing problems, so a listener that fails closed must not be hidden under another of its problems.
 	if r.subject.Kind != "AccessPolicy" && !rootcause.IsFailClosed(r.Reason) {
 		return rootcause.Finding{}
 	}
@@ -40,7 +40,7 @@ func (c *comparison) findRefusals() {
 	for _, r := range rootcause.Fold(c.refusals(), refusal.finding, amend) {
 		c.result.Refused.Add(r.Refusal)
 	}
-	c.findMissingClasses()
+	c.findMissingGatewayClasses()
 }
 
 // refusals returns all problems that the changed objects would have, and the new problems of unchanged objects.
@@ -74,7 +74,7 @@ func (c *comparison) positionOf(k record.Key, ref event.Ref) string {
 	if k.Cluster != c.result.Cluster {
 		return ""
 	}
-	return c.positions[ref]
+	return c.manifestPositions[ref]
 }
 
 // noLongerServed is called for an object that has no status after the change. It returns a refusal if the object has a
@@ -90,24 +90,24 @@ func (c *comparison) noLongerServed(k record.Key, ref event.Ref) []statusview.Re
 	return nil
 }
 
-// findMissingClasses lists the Gateways whose GatewayClass does not exist. These Gateways get no status.
-func (c *comparison) findMissingClasses() {
+// findMissingGatewayClasses lists the Gateways whose GatewayClass does not exist. These Gateways get no status.
+func (c *comparison) findMissingGatewayClasses() {
 	for _, e := range c.events {
 		g, ok := e.Object.(*gatewayv1.Gateway)
 		if !ok {
 			continue
 		}
 		class := event.Ref{Kind: "GatewayClass", Name: string(g.Spec.GatewayClassName)}
-		if c.Objects.Get(class) == nil && c.applied[class] == nil {
-			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.positions[e.Ref()], Reason: "NoClass",
+		if c.Objects.Get(class) == nil && c.manifestObjects[class] == nil {
+			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.manifestPositions[e.Ref()], Reason: "NoClass",
 				Message: class.String() + " does not exist: correct the name, or create it", Code: record.CodeClassNotFound})
 		}
 	}
 }
 
-// noteRules adds a note for each route rule that would start to fail without any condition reporting it. newer holds
+// noteFailingRouteRules adds a note for each route rule that would start to fail without any condition reporting it. newer holds
 // the records that the change writes.
-func (c *comparison) noteRules(newer map[record.Key]*record.Content) {
+func (c *comparison) noteFailingRouteRules(newer map[record.Key]*record.Content) {
 	// A change of a Gateway or a ListenerSet can change the policies in front of any route.
 	listeners := false
 	for k := range newer {

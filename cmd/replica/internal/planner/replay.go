@@ -14,22 +14,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// replay compares the answers to the requests in an access log. A log names neither the Gateway nor the port, so each
-// request is tried on the ports that serve its host.
+// replay compares the answers before and after a change for the requests in an access log. A log names neither the
+// Gateway nor the port, so each request is tried on the ports that serve its host.
 type replay struct {
 	*comparison
-	ports     explain.Domains[port]
-	hosts     map[string][]string // for each upstream, the hosts whose routes lead to it after the change
-	upstreams map[explain.Backend][]string
+	ports              explain.Domains[port]
+	hostsByUpstream    map[string][]string // for each upstream, the hosts whose routes lead to it after the change
+	upstreamsByBackend map[explain.Backend][]string
 }
 
-// newReplay returns a replay for the Gateway named by only, or for all Gateways of the cluster if only is empty.
+// newReplay returns a replay for one Gateway, given as "namespace/name", or for all Gateways of the cluster if that
+// argument is empty.
 func newReplay(c *comparison, only string) (*replay, error) {
-	r := &replay{comparison: c, ports: explain.Domains[port]{}, hosts: map[string][]string{},
-		upstreams: map[explain.Backend][]string{}}
+	r := &replay{comparison: c, ports: explain.Domains[port]{}, hostsByUpstream: map[string][]string{},
+		upstreamsByBackend: map[explain.Backend][]string{}}
 	places, found := map[virtualHost]bool{}, only == ""
 	for _, gateway := range c.gateways() {
-		if gateway.Cluster != c.result.Cluster && !c.global || only != "" && only != gateway.Namespace+"/"+gateway.Name {
+		if gateway.Cluster != c.result.Cluster && !c.changesGlobalPolicy || only != "" && only != gateway.Namespace+"/"+gateway.Name {
 			continue
 		}
 		found = true
@@ -43,7 +44,7 @@ func newReplay(c *comparison, only string) (*replay, error) {
 					places[at] = true
 				}
 				if s.State == c.after.State {
-					r.addHosts(at, matches)
+					r.indexHostsByUpstream(at, matches)
 				}
 			}
 		}
@@ -93,17 +94,17 @@ func (r *replay) displayRequest(e accesslog.Entry, a attempt) plan.Request {
 	return request
 }
 
-// add compares the answers to one log entry before and after the change.
-func (r *replay) add(e accesslog.Entry) error {
+// compareEntry compares the answers to one log entry before and after the change.
+func (r *replay) compareEntry(e accesslog.Entry) error {
 	e.Line = max(e.Line, 1)
 	if e.Nginx.Status != 0 {
-		return r.addNginx(e)
+		return r.compareNginxEntry(e)
 	}
 	type traced struct {
 		attempt
 		before, after explain.Answer
 	}
-	var all, same []traced // same holds the attempts that take the logged route today.
+	var all, same []traced // same holds the attempts that take the logged route before the change.
 	for _, a := range r.attempts(e, e.Host) {
 		before, after, err := r.trace(a.port, a.probe)
 		if err != nil {

@@ -22,9 +22,9 @@ type Loss struct {
 	Unguarded bool
 }
 
-// RouteLosses compares two States that differ in one route. It lists the checks that a request loses, including by
-// falling through to another route. It also lists the checks that are missing where the route's backends become newly
-// reachable, such as on another listener.
+// RouteLosses compares two States that differ in one route. It lists the checks that a request would no longer have to
+// pass, including when it falls through to another route. If the route's backends become reachable in a new way, such
+// as on another listener, it also lists the former checks that are missing there.
 func RouteLosses(ctx context.Context, before, after *assemble.State, route record.Key) ([]Loss, error) {
 	c := routeComparison{before: newSnapshot(before), after: newSnapshot(after), route: nameOfRoute(routeOf(route))}
 	for _, gateway := range before.Gateways() {
@@ -43,7 +43,7 @@ type routeComparison struct {
 	before, after snapshot
 	route         string
 	requests      []tracedRequest
-	formerTraces  []requestTrace // the distinct traces on which the route serves before the change
+	formerTraces  []requestTrace // the distinct traces of requests that the route serves before the change
 }
 
 // tracedRequest is a request with its traces before and after the change.
@@ -72,8 +72,8 @@ func (c *routeComparison) traceGateway(ctx context.Context, gateway record.Key) 
 	return nil
 }
 
-// traceAll traces the given probes. If a probe is denied before or after the change, traceAll also traces the variants
-// of the probe that its policies' rules select.
+// traceAll traces the given probes. If a probe is denied before or after the change, traceAll also traces variants of
+// it that match the rules of its policies, since those variants may be admitted.
 func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, probes []explain.Probe) error {
 	seen, given := map[string]bool{}, len(probes)
 	for i := 0; i < len(probes); i++ {
@@ -167,7 +167,7 @@ func (c *routeComparison) losses() (out []Loss) {
 	listed := map[lossID]bool{}
 	for _, r := range c.requests {
 		for _, before := range append([]requestTrace{r.before}, c.baselineFor(r)...) {
-			unguarded := c.isServedByRoute(r.after) && len(before.guards) > 0 && len(r.after.guards) == 0
+			unguarded := c.isServedByRoute(r.after) && len(before.accessPolicies) > 0 && len(r.after.accessPolicies) == 0
 			for _, lost := range lostChecks(before, r.after) {
 				if id := (lossID{nameOfRoute(r.after.Object), lost, unguarded}); !listed[id] {
 					listed[id] = true
@@ -185,9 +185,9 @@ type lossID struct {
 	unguarded   bool
 }
 
-// baselineFor returns the former trace against which to compare a request that the route newly serves, and nil for
-// other requests. It considers the former traces to the same backend, or all former traces if there are none. It picks
-// the trace against which the request loses the fewest checks.
+// baselineFor handles a request that reaches a backend of the route only after the change, and returns nil for any
+// other. It picks one of the route's traces from before the change to compare the request with: the one against which
+// the request loses the fewest checks. If some of those traces lead to the same backend, it picks among them only.
 func (c *routeComparison) baselineFor(r tracedRequest) []requestTrace {
 	if !c.isServedByRoute(r.after) || shareBackend(r.before.Answer, r.after.Answer) || len(c.formerTraces) == 0 {
 		return nil

@@ -9,20 +9,21 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A sample request already determines whether the paths, methods and headers of rules and exceptions match. This file
-// compares the remaining conditions, on addresses and claims.
+// Tracing a sample request already tells whether it meets the path, method and header conditions of an AccessPolicy's
+// rules and skipAuthentication entries. This file compares the remaining conditions, on addresses and token claims.
 
 // These AccessPolicy fields have selectors, which match a subset of requests.
 const (
 	fieldRules      = "rules"
-	fieldExceptions = "skipAuthentication"
-	fieldLimits     = "rateLimits"
+	fieldSkipAuthn  = "skipAuthentication"
+	fieldRateLimits = "rateLimits"
 )
 
 var admitAll = []record.AccessRule{{Allows: true}}
 
-// rules returns the entries of a policy's field, such as its rules or exceptions, that apply to the traced request.
-func (p requestTrace) rules(policy, field string) (out []record.AccessRule) {
+// applicableRules returns the entries of one field of the named policy, such as "rules" or "skipAuthentication". For a
+// sampled trace, it returns only the entries that the request matches, reduced to their address and claim conditions.
+func (p requestTrace) applicableRules(policy, field string) (out []record.AccessRule) {
 	for _, s := range p.Selectors {
 		switch {
 		case s.Field != field || s.Policy != policy:
@@ -36,9 +37,9 @@ func (p requestTrace) rules(policy, field string) (out []record.AccessRule) {
 	return out
 }
 
-// admitsNoMore reports whether the rules in now are certain to admit only requests that the rules in was admit. For
-// each allow rule in now, was must have an allow rule that covers it. Every earlier deny rule in was must also be
-// covered by an earlier deny rule in now.
+// admitsNoMore reports whether the new rules (now) are certain to admit only requests that the old rules (was) admit.
+// Each new allow rule must be covered by an old allow rule. Every old deny rule that precedes that old rule must in
+// turn be covered by a new deny rule that precedes the new rule.
 func admitsNoMore(now, was []record.AccessRule) bool {
 	for i, rule := range now {
 		settled := func(r record.AccessRule) bool {
@@ -60,8 +61,8 @@ func admitsNoMore(now, was []record.AccessRule) bool {
 	return true
 }
 
-// covers reports whether outer is certain to match every request that inner matches, provided that both rules are
-// evaluated in the same way.
+// covers reports whether the rule outer is certain to match every request that the rule inner matches. It assumes that
+// both rules see the same headers, claims and client address.
 func covers(outer, inner record.AccessRule) bool {
 	return isSubset(inner.Paths, outer.Paths) && isSubset(inner.Methods, outer.Methods) &&
 		implies(inner.Headers, outer.Headers) && implies(inner.Claims, outer.Claims) &&
@@ -95,10 +96,11 @@ func eachContainsAny(values, texts []string) bool {
 
 // selectorDifferences names the fields with selectors that treat a request differently in two traces.
 func selectorDifferences(a, b requestTrace) (out []string) {
-	for _, field := range []string{fieldLimits, fieldRules, fieldExceptions} {
+	for _, field := range []string{fieldRateLimits, fieldRules, fieldSkipAuthn} {
 		differs := !slices.Equal(effectsOf(a.Answer, field), effectsOf(b.Answer, field))
-		// Rate limits are compared by display text, so their specs must differ too.
-		if differs && (field != fieldLimits || !sameSpecs(a, b, field)) {
+		// The effects of rate limits are display texts, which can differ for equal limits. So require that the specs
+		// differ too.
+		if differs && (field != fieldRateLimits || !specifySameValue(a, b, field)) {
 			out = append(out, field)
 		}
 	}
@@ -112,13 +114,13 @@ func effectsOf(a explain.Answer, field string) (out []string) {
 		if at < 0 || p.ReplacedBy != "" {
 			continue
 		}
-		met := requestTrace{Answer: a, sampled: true}.rules(p.String(), field)
+		met := requestTrace{Answer: a, sampled: true}.applicableRules(p.String(), field)
 		switch {
-		case field != fieldLimits:
-			if field == fieldRules && !admitsNoMore(admitAll, met) || field == fieldExceptions && len(met) > 0 {
-				out = append(out, describeRules(met))
+		case field != fieldRateLimits:
+			if field == fieldRules && !admitsNoMore(admitAll, met) || field == fieldSkipAuthn && len(met) > 0 {
+				out = append(out, decisiveRulesKey(met))
 			}
-		case len(requestTrace{Answer: a}.rules(p.String(), field)) == 0:
+		case len(requestTrace{Answer: a}.applicableRules(p.String(), field)) == 0:
 			// The policy's limits have no match, so they count all requests.
 			out = append(out, p.Settings[at].Value)
 		default:
@@ -130,9 +132,9 @@ func effectsOf(a explain.Answer, field string) (out []string) {
 	return out
 }
 
-// describeRules describes the address and claim conditions of the rules that can decide a request. met lists the rules
-// whose other conditions the request meets.
-func describeRules(met []record.AccessRule) string {
+// decisiveRulesKey returns a text, used only for comparison, with the address and claim conditions of the rules that
+// can decide a request. met lists the rules whose other conditions the request meets.
+func decisiveRulesKey(met []record.AccessRule) string {
 	text, decisive := "", ""
 	for _, r := range met {
 		text += fmt.Sprint(r.Allows, r.Addresses, r.Claims)

@@ -16,8 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// compareHost compares the answers to sample requests on a virtual host. It uses one request for each match that the
-// host has before or after the change, and one generic request.
+// compareHost compares the answers before and after the change for sample requests on a virtual host. It uses one
+// request for each route match that the host has before or after the change, and one request that is not built from any
+// match.
 func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, after []explain.Match, list bool) error {
 	sampled, compared := map[string]bool{}, map[string]bool{}
 	for i, m := range slices.Concat(after, before, []explain.Match{{}}) {
@@ -25,13 +26,13 @@ func (c *comparison) compareHost(ctx context.Context, at virtualHost, before, af
 		if i < len(after) {
 			own = c.after
 		}
-		p, a, err := own.sample(at, m)
+		p, a, err := own.sampleProbe(at, m)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		request := c.requestOf(at.port, p)
 		if i < len(after) && a.Route != m.Name {
-			c.reportShadowed(m, a, request)
+			c.reportShadowedMatch(m, a, request)
 		}
 		if !sampled[request.String()] {
 			sampled[request.String()] = true
@@ -71,8 +72,8 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 	return nil
 }
 
-// listSample counts a request, and lists it if its answers differ. If policy selectors treat the request differently,
-// each path is listed separately.
+// listSample counts a request, and lists it if its answers differ. If the policies' rules, skipAuthentication entries
+// or rate limits treat the request differently after the change, it is grouped only with requests for the same path.
 func (c *comparison) listSample(request plan.Request, path string, before, after requestTrace) {
 	c.result.Counts.Compared++
 	if len(selectorDifferences(before, after)) == 0 {
@@ -95,8 +96,9 @@ func (c *comparison) requestOf(at port, p explain.Probe) plan.Request {
 	return plan.Request{Gateway: c.gatewayName(at.gateway), Method: p.Method, URL: p.URL.String(), Header: p.Header}
 }
 
-// sample returns a probe for a match, and the probe's answer. It prefers a probe that no other match takes first.
-func (s snapshot) sample(at virtualHost, m explain.Match) (first explain.Probe, answer explain.Answer, err error) {
+// sampleProbe returns a probe that satisfies a route match, and the probe's answer. It prefers a probe that no match
+// with higher precedence takes.
+func (s snapshot) sampleProbe(at virtualHost, m explain.Match) (first explain.Probe, answer explain.Answer, err error) {
 	for i, p := range probesFor(at, m.Route.GetMatch()) {
 		a, err := s.tracer.Trace(at.gateway, p)
 		if err != nil || a.Route == m.Name || m.Route == nil {

@@ -30,7 +30,7 @@ func (s snapshot) specOf(k record.Key) *spec {
 		if r.Infrastructure == nil {
 			out = &spec{}
 		} else if text := r.Infrastructure.Parameters; text != "" || !r.Infrastructure.Invalid {
-			out = &spec{text: text, leaves: envoyFleetTable.read([]byte(text))}
+			out = &spec{text: text, leaves: envoyFleetTable.parseLeaves([]byte(text))}
 		}
 	case *record.Policy:
 		out = readPolicy(r)
@@ -45,11 +45,11 @@ func readPolicy(p *record.Policy) *spec {
 	case p.Spec == nil:
 		return nil
 	case p.Object.Kind == record.TrafficPolicy:
-		out.leaves = trafficPolicyTable.read(p.Spec)
+		out.leaves = trafficPolicyTable.parseLeaves(p.Spec)
 	case json.Unmarshal(p.Spec, &out.access) != nil:
 		return nil
 	default:
-		out.leaves = accessPolicyTable.read(p.Spec)
+		out.leaves = accessPolicyTable.parseLeaves(p.Spec)
 	}
 	return out
 }
@@ -57,8 +57,8 @@ func readPolicy(p *record.Policy) *spec {
 // enforcedPolicy is an AccessPolicy that is enforced on a traced request.
 type enforcedPolicy struct {
 	assemble.Applied
-	// spec is nil if the spec is too large for a record, or if the request passes a different version of the policy
-	// than the version in the policy's own record.
+	// spec is nil if the spec is too large for a record, or if the version of the policy that is enforced on the
+	// request differs from the version in the policy's own record.
 	*spec
 }
 
@@ -67,12 +67,12 @@ func (g enforcedPolicy) String() string {
 	return g.Policy.Kind + " " + g.Policy.Namespace + "/" + g.Policy.Name
 }
 
-// enforcedPolicies returns the AccessPolicies that are enforced on the request that a describes.
+// enforcedPolicies returns the AccessPolicies that are enforced on a traced request, each with its spec.
 func (s snapshot) enforcedPolicies(gateway record.Key, a explain.Answer) (out []enforcedPolicy) {
 	for _, applied := range a.Enforced {
 		cluster := gateway.Cluster
 		if applied.Global {
-			cluster = s.home
+			cluster = s.homeCluster
 		}
 		g := enforcedPolicy{applied, s.specOf(applied.Key(cluster))}
 		if g.spec != nil && g.version != g.Policy.Version() {
@@ -83,8 +83,8 @@ func (s snapshot) enforcedPolicies(gateway record.Key, a explain.Answer) (out []
 	return out
 }
 
-// trafficLeaves returns the effective TrafficPolicy settings for the request that a describes. If a policy's spec is
-// unknown, each of its fields becomes a single opaqueLeaf.
+// trafficLeaves returns the effective TrafficPolicy settings for a traced request. If a policy's spec is unknown, each
+// field that the policy sets becomes a single opaqueLeaf.
 func (s snapshot) trafficLeaves(gateway record.Key, a explain.Answer) leafValues {
 	out := leafValues{}
 	for _, p := range a.Policies {
@@ -98,18 +98,18 @@ func (s snapshot) trafficLeaves(gateway record.Key, a explain.Answer) leafValues
 			case own == nil:
 				out[setting.Field] = opaqueLeaf{p.String(), s.versionOf(gateway, p), setting.Value}
 			default:
-				own.leaves.copyField(out, setting.Field)
+				own.leaves.copyFieldTo(out, setting.Field)
 			}
 		}
 	}
 	return out
 }
 
-// copyField copies the leaves that belong to field from l to into.
-func (l leafValues) copyField(into leafValues, field string) {
+// copyFieldTo copies the leaves of field, including those nested in it, to the given map.
+func (l leafValues) copyFieldTo(dst leafValues, field string) {
 	for path, value := range l {
 		if isWithinField(path, field) {
-			into[path] = value
+			dst[path] = value
 		}
 	}
 }

@@ -1,9 +1,10 @@
 package planner
 
-// A change to any leaf field of a spec counts as a loss of protection, unless the leaf's row in this file says
-// otherwise. TestEveryLeafHasARow compares the tables with the CRDs.
+// The tables in this file say how each leaf field (a field without subfields) of a spec may change without weakening
+// protection. The planner reports any other change as a loss of protection. TestEveryLeafHasARow checks that the tables
+// cover all leaf fields of the CRDs.
 
-var accessPolicyTable = newTable(
+var accessPolicyTable = newRuleTable(
 	// These fields decide which requests the policy applies to. A request that the policy no longer applies to loses
 	// all of the policy's checks.
 	rowOf(checkedElsewhere, `
@@ -12,7 +13,8 @@ var accessPolicyTable = newTable(
 		global.clusterSelector.matchExpressions[].values global.clusterSelector.matchLabels
 		global.gatewaySelector.matchExpressions[].key global.gatewaySelector.matchExpressions[].operator
 		global.gatewaySelector.matchExpressions[].values global.gatewaySelector.matchLabels`),
-	// access.go and rules.go compare these fields. A new leaf of a match must also be compared in the function covers.
+	// access.go and rules.go compare these fields. When a field is added to a rule's match, the function covers must
+	// compare it too.
 	rowOf(checkedElsewhere, `
 		addresses.allow addresses.deny satisfy claims[].anyOf claims[].name rules[].action rules[].match.addresses
 		rules[].match.claims[].anyOf rules[].match.claims[].name rules[].match.headers[].anyOf
@@ -43,8 +45,8 @@ var accessPolicyTable = newTable(
 		authentication.jwt.otherIssuers[].keys.caConfigMapRef.name
 		authentication.jwt.otherIssuers[].keys.configMapRef.key
 		authentication.jwt.otherIssuers[].keys.configMapRef.name authentication.jwt.otherIssuers[].keys.url`),
-	rowOf(mayIncrease("true", "true", "false"), "authentication.jwt.forwardToken"),
-	rowOf(mayIncrease("Ignore", "Ignore", "Match"), "absentClaims"),
+	rowOf(mayGetStricter("true", "true", "false"), "authentication.jwt.forwardToken"),
+	rowOf(mayGetStricter("Ignore", "Ignore", "Match"), "absentClaims"),
 	rowOf(mayNarrow, "authentication.jwt.audiences"),
 	rowOf(mayShorten("24h"), "authentication.oidc.sessionLifetime"),
 	rowOf(mustNotChange, `
@@ -63,7 +65,7 @@ var accessPolicyTable = newTable(
 		authentication.oidc.scopes authentication.oidc.secretRef.key authentication.oidc.secretRef.name`),
 )
 
-var trafficPolicyTable = newTable(
+var trafficPolicyTable = newRuleTable(
 	// The planner compares the settings that apply to each request, no matter which policy they come from.
 	rowOf(checkedElsewhere, "targetRefs[].group targetRefs[].kind targetRefs[].name targetRefs[].sectionName"),
 	// No access check sees the traffic inside an upgraded connection.
@@ -82,9 +84,10 @@ var trafficPolicyTable = newTable(
 		tcpKeepalive.interval tcpKeepalive.probes`),
 )
 
-// routeFilterTable is applied to compiled routes, so it covers the CORS filter of the Gateway API too.
-var routeFilterTable = newTable(
-	// These fields count only if browsers may send credentials. See corsLeaves.
+// routeFilterTable says how the fields of a route filter may change without weakening protection. The planner reads
+// these fields from compiled routes, so the table also covers the CORS filter of the Gateway API.
+var routeFilterTable = newRuleTable(
+	// A change to these fields can be a loss of protection only if browsers may send credentials. See corsLeaves.
 	rowOf(mayShrink, "cors.allowCredentials cors.allowHeaders cors.allowMethods cors.allowOrigins cors.exposeHeaders"),
 	// lostRequirements compares this field.
 	rowOf(checkedElsewhere, "directResponse.status"),
@@ -99,23 +102,24 @@ var clientAddressRow = rowOf(checkedElsewhere, `
 	clientIPDetection.xForwardedFor.numTrustedHops clientIPDetection.xForwardedFor.trustedCIDRs
 	http3.bypassProxies proxyProtocol proxyProtocol.optional service.externalTrafficPolicy`)
 
-var envoyFleetTable = newTable(
-	// A change to these fields is a loss only for requests whose client address is checked. See lostClientAddress.
+var envoyFleetTable = newRuleTable(
+	// A change to these fields is a loss of protection only for requests whose client address is checked. See
+	// clientAddressLosses.
 	clientAddressRow,
-	rowOf(mayIncrease("AllHeaders", "AllHeaders", "Address"), "clientIPDetection.trust"),
-	rowOf(mayIncrease("UnescapeAndRedirect", "KeepUnchanged", "UnescapeAndForward", "UnescapeAndRedirect",
+	rowOf(mayGetStricter("AllHeaders", "AllHeaders", "Address"), "clientIPDetection.trust"),
+	rowOf(mayGetStricter("UnescapeAndRedirect", "KeepUnchanged", "UnescapeAndForward", "UnescapeAndRedirect",
 		"RejectRequest"), "path.escapedSlashesAction"),
-	rowOf(mayIncrease("DropHeader", "Allow", "DropHeader", "RejectRequest"), "headers.withUnderscoresAction"),
-	rowOf(mayIncrease("1.2", "1.0", "1.1", "1.2", "1.3"), "tls.minVersion"),
-	rowOf(mayIncrease("1.3", "1.2", "1.3"), "tls.maxVersion"),
-	rowOf(mayIncrease("Refuse", "Allow", "Refuse"), "unverifiedBackendTLS"),
-	rowOf(mayIncrease("Off", "On", "Off"), "admin"),
-	rowOf(mayIncrease("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
-	rowOf(mayShrinkNotEmpty, "tls.cipherSuites tls.ecdhCurves"),
+	rowOf(mayGetStricter("DropHeader", "Allow", "DropHeader", "RejectRequest"), "headers.withUnderscoresAction"),
+	rowOf(mayGetStricter("1.2", "1.0", "1.1", "1.2", "1.3"), "tls.minVersion"),
+	rowOf(mayGetStricter("1.3", "1.2", "1.3"), "tls.maxVersion"),
+	rowOf(mayGetStricter("Refuse", "Allow", "Refuse"), "unverifiedBackendTLS"),
+	rowOf(mayGetStricter("Off", "On", "Off"), "admin"),
+	rowOf(mayGetStricter("LoadBalancer", "LoadBalancer", "NodePort", "ClusterIP"), "service.type"),
+	rowOf(mayShrinkButNotToEmpty, "tls.cipherSuites tls.ecdhCurves"),
 	rowOf(mayShrink, "allowed.addresses allowed.annotations allowed.labels path.disableMergeSlashes"),
 	// Without this setting, backends receive the X-Real-IP header that the client sent.
 	rowOf(mayGrow, "headers.setForwarded"),
-	// A load balancer may be private only because of these fields.
+	// These fields may be all that keeps a load balancer private, so any change could expose it.
 	rowOf(mustNotChange, "service.annotations service.loadBalancerClass"),
 	rowOf(mayChange, `
 		accessLog.collector accessLog.fields accessLog.format accessLog.type autoscaling.maxReplicas

@@ -90,8 +90,8 @@ func TestLeafWithoutARowIsALoss(t *testing.T) {
 		`{"authentication": {"jwt": {"new": {"a": 1}}}}`, `{"new": false}`}
 	for _, was := range specs {
 		for _, now := range specs {
-			lost := accessPolicyTable.describeLosses("", accessPolicyTable.read([]byte(was)),
-				accessPolicyTable.read([]byte(now)))
+			lost := accessPolicyTable.describeLosses("", accessPolicyTable.parseLeaves([]byte(was)),
+				accessPolicyTable.parseLeaves([]byte(now)))
 			if (len(lost) > 0) != (was != now) {
 				t.Errorf("%s becomes %s, which loses %q", was, now, lost)
 			}

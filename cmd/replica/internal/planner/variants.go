@@ -9,26 +9,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/explain"
 )
 
-// The policies on a route match may treat the requests of that match differently. The planner therefore derives
-// variants from the match's sample request, using the paths, methods and headers that the policies name.
+// The policies on a route match may treat some of its requests differently from others, so one sample request per match
+// is not enough. The planner also traces variants: copies of the sample request with the paths, methods and headers
+// that the policies name.
 
 const (
-	maxVariants     = 2_000   // limit for one sample request
-	maxPlanVariants = 100_000 // limit for a whole plan
+	maxVariantsPerRequest = 2_000   // limit for one sample request
+	maxVariantsPerPlan    = 100_000 // limit for a whole plan
 )
 
-// variants returns variants of the probe p: every combination of the paths, methods and headers that the selectors of
-// before and after name. It leaves out paths that lead to a different route match. If there are too many combinations,
-// variants returns separate requests for each selector, and complete is false. complete is also false if no variant
-// represents some of the requests that a selector selects.
+// variants returns variants of the sample request p: one for every combination of the paths, methods and headers in the
+// policies' selectors, both before and after the change. It leaves out paths that lead to a different route match. If
+// there are too many combinations, it returns separate requests for each selector instead.
+//
+// complete is false in that case, and also if a selector may select requests that no variant represents.
 func (c *comparison) variants(at port, p explain.Probe, before, after explain.Answer) (out []explain.Probe,
 	complete bool, _ error) {
 	selectors := slices.Concat(before.Selectors, after.Selectors)
-	if len(selectors) == 0 || c.variantCount > maxPlanVariants {
+	if len(selectors) == 0 || c.variantCount > maxVariantsPerPlan {
 		return nil, len(selectors) == 0, nil
 	}
 	out, missed := []explain.Probe{p}, false
-	for _, path := range pathsOf(selectors) {
+	for _, path := range samplePathsOf(selectors) {
 		was, is, err := c.trace(at, withPath(p, path))
 		if err != nil {
 			return nil, false, err
@@ -36,16 +38,16 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 		c.variantCount++
 		if was.Route == before.Route || is.Route == after.Route {
 			out = append(out, withPath(p, path))
-		} else if maySelect(before, path) || maySelect(after, path) {
+		} else if pathMayOverlapMatch(before, path) || pathMayOverlapMatch(after, path) {
 			missed = true
 		}
 	}
 	out = addVariants(out, methodsOf(selectors), withMethod)
-	headers := headersOf(selectors)
+	headers := sampleHeadersOf(selectors)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		out = addVariants(out, headers[name], withHeader)
 	}
-	complete = len(out) <= maxVariants
+	complete = len(out) <= maxVariantsPerRequest
 	if !complete {
 		out = selectorVariants(p, selectors)
 	}
@@ -53,21 +55,21 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 	return out, complete && !missed, nil
 }
 
-// maySelect reports whether a selector with this path may select requests of a's route match, even though the path
-// itself does not lead to that match. That is possible if the match is a regular expression, or differs from path in
-// letter case.
-func maySelect(a explain.Answer, path string) bool {
+// pathMayOverlapMatch reports whether a selector with this path may select requests of the route match that the traced
+// request took, even though the path itself does not lead to that match. That is possible if the match is a regular
+// expression, or differs from path in letter case.
+func pathMayOverlapMatch(a explain.Answer, path string) bool {
 	m := a.Taken.GetMatch()
 	own := m.GetPathSeparatedPrefix() + m.GetPrefix() + m.GetPath()
 	return m.GetSafeRegex() != nil ||
 		!strings.HasPrefix(path, own) && strings.HasPrefix(strings.ToLower(path), strings.ToLower(own))
 }
 
-// addVariants appends a variant of each probe for each value. It stops once there are more than maxVariants probes.
+// addVariants appends a variant of each probe for each value. It stops once there are more than maxVariantsPerRequest probes.
 func addVariants(probes []explain.Probe, values []string,
 	with func(explain.Probe, string) explain.Probe) []explain.Probe {
 	for _, p := range probes {
-		for i := 0; i < len(values) && len(probes) <= maxVariants; i++ {
+		for i := 0; i < len(values) && len(probes) <= maxVariantsPerRequest; i++ {
 			probes = append(probes, with(p, values[i]))
 		}
 	}
@@ -86,20 +88,20 @@ func selectorVariants(base explain.Probe, selectors []explain.Selector) (out []e
 			p = withHeader(p, h.Name+": "+append(matchingValues(s, h.Name), "any")[0])
 		}
 		out = append(out, p)
-		for _, path := range pathsOf([]explain.Selector{s}) {
+		for _, path := range samplePathsOf([]explain.Selector{s}) {
 			out = append(out, withPath(p, path))
 		}
 	}
 	return out
 }
 
-func pathsOf(selectors []explain.Selector) (out []string) {
+func samplePathsOf(selectors []explain.Selector) (out []string) {
 	for _, s := range selectors {
 		for _, path := range s.Paths {
 			out = append(out, strings.Replace(path, "*", "any", 1))
 		}
 	}
-	return distinct(out)
+	return sortedUnique(out)
 }
 
 // methodsOf returns the HTTP methods that the selectors name, plus one method that no selector names.
@@ -112,22 +114,22 @@ func methodsOf(selectors []explain.Selector) (out []string) {
 	}
 	for _, other := range []string{"GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "PROPFIND"} {
 		if len(out) > 0 && !slices.Contains(out, other) {
-			return distinct(append(out, other))
+			return sortedUnique(append(out, other))
 		}
 	}
-	return distinct(out)
+	return sortedUnique(out)
 }
 
-// headersOf returns, by header name, the header lines that the selectors distinguish, plus one line with a value that
-// no selector names.
-func headersOf(selectors []explain.Selector) map[string][]string {
+// sampleHeadersOf returns sample "name: value" lines for each header that the selectors test. There is one line for
+// each value that the selectors treat differently, plus one line with a value that no selector names.
+func sampleHeadersOf(selectors []explain.Selector) map[string][]string {
 	out := map[string][]string{}
 	for _, s := range selectors {
 		for _, h := range s.Headers {
 			if out[h.Name] != nil {
 				continue
 			}
-			for _, value := range valuesOfHeader(selectors, h.Name) {
+			for _, value := range sampleHeaderValues(selectors, h.Name) {
 				out[h.Name] = append(out[h.Name], h.Name+": "+value)
 			}
 		}
@@ -135,8 +137,8 @@ func headersOf(selectors []explain.Selector) map[string][]string {
 	return out
 }
 
-// valuesOfHeader returns the values of the named header that the selectors distinguish.
-func valuesOfHeader(selectors []explain.Selector, name string) []string {
+// sampleHeaderValues returns sample values for the named header: one for each case that the selectors can tell apart.
+func sampleHeaderValues(selectors []explain.Selector, name string) []string {
 	var out, texts, allowed, refused []string
 	for _, s := range selectors {
 		for _, h := range s.Headers {
@@ -151,18 +153,18 @@ func valuesOfHeader(selectors []explain.Selector, name string) []string {
 		}
 	}
 	if len(texts) == 0 {
-		return distinct(append(out, "any"))
+		return sortedUnique(append(out, "any"))
 	}
 	for _, text := range texts {
 		out = append(out, "("+text+")") // This value distinguishes a substring match from an exact match.
 	}
 	// A single value may contain both an allowed and a denied substring.
-	both := joinPairs(distinct(allowed), distinct(refused))
-	return distinct(slices.Concat(out, allowed, refused, both, []string{valueWithout(texts)}))
+	both := joinPairs(sortedUnique(allowed), sortedUnique(refused))
+	return sortedUnique(slices.Concat(out, allowed, refused, both, []string{valueWithout(texts)}))
 }
 
-// matchingValues returns values for the named header. Each value combines one text from every condition that the
-// selector s places on the header.
+// matchingValues returns values of the named header that satisfy the selector. If the selector has several conditions
+// on that header, each value joins one matching string from every condition.
 func matchingValues(s explain.Selector, name string) (out []string) {
 	for _, h := range s.Headers {
 		switch values := valuesIn(h); {
@@ -176,11 +178,11 @@ func matchingValues(s explain.Selector, name string) (out []string) {
 	return out
 }
 
-// joinPairs returns "a, b" for each a in first and each b in second. It stops once there are more than maxVariants
-// results.
+// joinPairs joins each string in first with each string in second, separated by ", ". It stops once there are more than
+// maxVariantsPerRequest results.
 func joinPairs(first, second []string) (out []string) {
 	for _, a := range first {
-		for i := 0; i < len(second) && len(out) <= maxVariants; i++ {
+		for i := 0; i < len(second) && len(out) <= maxVariantsPerRequest; i++ {
 			out = append(out, a+", "+second[i])
 		}
 	}
@@ -192,10 +194,12 @@ func valueWithout(texts []string) string {
 	if !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains("any", strings.ToLower(text)) }) {
 		return "any"
 	}
-	return "é" // The texts are ASCII.
+	return "é" // The texts are ASCII, so this value contains none of them.
 }
 
-func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
+func sortedUnique(values []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(values)))
+}
 
 func withPath(p explain.Probe, path string) explain.Probe {
 	target := *p.URL

@@ -15,8 +15,8 @@ import (
 // The live records may contain messages worded by an earlier release, while the records of a plan use this release's
 // wording. Two different texts therefore count as a change only if the underlying specs or other facts differ too.
 
-// sameSpecs reports whether the policies of two request traces are known to specify the same value for field.
-func sameSpecs(a, b requestTrace, field string) bool {
+// specifySameValue reports whether the policies of two request traces are known to specify the same value for field.
+func specifySameValue(a, b requestTrace, field string) bool {
 	was, now := a.fieldSpecs(field), b.fieldSpecs(field)
 	return !slices.Contains(was, "") && slices.Equal(was, now)
 }
@@ -34,21 +34,21 @@ func (p requestTrace) fieldSpecs(field string) (out []string) {
 	return out
 }
 
-// fieldSpec returns, as text, the leaves of a policy's spec that belong to field. If the spec is unavailable, it
-// returns the policy's name and version instead. It returns "" if the version is unknown too.
+// fieldSpec returns, as text, the value that a policy's spec gives to field. If the spec is unavailable, it returns the
+// policy's name and version instead. It returns "" if the version is unknown too.
 func (p requestTrace) fieldSpec(policy explain.Policy, field string) string {
 	own, version := p.snapshot.specOf(keyOfPolicy(p.gateway, policy)), p.snapshot.versionOf(p.gateway, policy)
-	if at := slices.IndexFunc(p.guards, func(g enforcedPolicy) bool { return g.String() == policy.String() }); at >= 0 {
-		own, version = p.guards[at].spec, p.guards[at].Policy.Version()
+	if at := slices.IndexFunc(p.accessPolicies, func(g enforcedPolicy) bool { return g.String() == policy.String() }); at >= 0 {
+		own, version = p.accessPolicies[at].spec, p.accessPolicies[at].Policy.Version()
 	}
 	if version == "" {
 		return ""
 	}
-	// A setting's name may end in a user-supplied value, as in claims.NAME. The setting then describes the enclosing
-	// field.
+	// A setting's name may end in a user-supplied part, as in claims.NAME, which is not a path in the spec. In that
+	// case, use the closest enclosing field that the spec has.
 	for path := field; own != nil && own.version == version && path != ""; {
 		part := leafValues{}
-		own.leaves.copyField(part, path)
+		own.leaves.copyFieldTo(part, path)
 		if len(part) > 0 {
 			return textOfLeaf(part)
 		}
@@ -62,8 +62,9 @@ func keyOfPolicy(gateway record.Key, p explain.Policy) record.Key {
 	return record.Attached{Policy: policy}.Key(gateway.Cluster)
 }
 
-// versionOf returns the version of a policy that is compiled into the policy's target, or "" if it is unknown. For a
-// backend's policy, it returns the version in the policy's own record.
+// versionOf returns the version of a policy that was compiled into the record of the Gateway, ListenerSet or route that
+// the policy targets. For a policy that targets a backend, it returns the version in the policy's own record. It
+// returns "" if the version is unknown.
 func (s snapshot) versionOf(gateway record.Key, p explain.Policy) string {
 	owner := record.Key{Cluster: gateway.Cluster, Namespace: p.Owner.Namespace, Kind: record.KindRoute,
 		Name: record.Join(p.Owner.Kind, p.Owner.Name)}
@@ -86,7 +87,7 @@ func (s snapshot) versionOf(gateway record.Key, p explain.Policy) string {
 	return ""
 }
 
-// opaqueLeaf represents a whole field of a policy whose spec is unknown.
+// opaqueLeaf stands in for all leaves of one field of a policy whose spec is unknown.
 type opaqueLeaf struct {
 	policy, version string // version is empty if it is unknown
 	text            string
@@ -96,8 +97,8 @@ func (d opaqueLeaf) equal(other opaqueLeaf) bool {
 	return d.text == other.text || d.version != "" && d.policy == other.policy && d.version == other.version
 }
 
-// wasAlreadyRefused reports whether the refusal r of the object k already exists in old. A refusal that differs only in
-// its wording counts too, unless the change may add a problem to the object.
+// wasAlreadyRefused reports whether old, the object's refusals before the planned change, already contains the refusal
+// r. An old refusal that differs only in its wording counts too, unless the change may add a problem to the object.
 func (c *comparison) wasAlreadyRefused(k record.Key, r statusview.Refusal, old []statusview.Refusal) bool {
 	alike := func(o statusview.Refusal) bool {
 		return o.Part == r.Part && o.Reason == r.Reason &&
@@ -106,7 +107,7 @@ func (c *comparison) wasAlreadyRefused(k record.Key, r statusview.Refusal, old [
 	return slices.Contains(old, r) || slices.ContainsFunc(old, alike) && !c.mayGainProblem(k)
 }
 
-// mayGainProblem reports whether the change may add a problem to a record.
+// mayGainProblem reports whether the planned change may add a problem to the record with the given key.
 func (c *comparison) mayGainProblem(k record.Key) bool {
 	before, _ := c.before.InEffect("", k)
 	after, _ := c.after.InEffect("", k)

@@ -17,10 +17,11 @@ type Change struct {
 	Key   record.Key
 }
 
-// batchProgress is the rollout state of a batch. All changes in the batch share it.
+// batchProgress says how far a batch has reached the proxies. All changes in the batch share this state.
 type batchProgress struct {
 	api.Liveness
-	// rejectingFleets maps each fleet with a proxy that rejects some configuration to the batch's index in that fleet.
+	// rejectingFleets holds the fleets in which some proxy rejects configuration. Each value is the index that the
+	// fleet must ACK for this batch.
 	rejectingFleets map[string]uint64
 }
 
@@ -45,9 +46,9 @@ func (t *Tracker) Liveness(changes []Change) []api.Liveness {
 	return out
 }
 
-// lookUp returns the entry that contains a change. If the change's liveness does not depend on the state of the
-// proxies, lookUp returns nil and that liveness instead.
-func (t *Tracker) lookUp(c Change) (*entry, api.Liveness) {
+// lookUp returns the tracked log entry that contains a change. If the change's liveness does not depend on the state of
+// the proxies, lookUp returns nil and that liveness instead.
+func (t *Tracker) lookUp(c Change) (*trackedEntry, api.Liveness) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e := findEntry(t.entries, c.Index)
@@ -70,11 +71,11 @@ func (t *Tracker) lookUp(c Change) (*entry, api.Liveness) {
 
 func (t *Tracker) progressOf(b *batch) batchProgress {
 	t.mu.Lock()
-	fleets, waiting, live := maps.Clone(b.fleets), b.pendingFleets > 0, b.liveAt
+	fleets, waiting, live := maps.Clone(b.fleets), b.pendingFleetCount > 0, b.liveAt
 	t.mu.Unlock()
 	p := batchProgress{rejectingFleets: map[string]uint64{}}
 	for fleet, to := range fleets {
-		c := status.Convergence{Acked: to.proxies, Counted: to.proxies}
+		c := status.Convergence{Acked: to.proxyCount, Counted: to.proxyCount}
 		if !to.acked {
 			c = t.cfg.Fleets.Converged(fleet, to.index, record.Key{})
 		}
@@ -97,15 +98,16 @@ func (t *Tracker) progressOf(b *batch) batchProgress {
 	return p
 }
 
-func (t *Tracker) livenessOf(c Change, e *entry, p batchProgress) api.Liveness {
-	// Proxies may reject the change even if they are too few to cause a pin.
+func (t *Tracker) livenessOf(c Change, e *trackedEntry, p batchProgress) api.Liveness {
+	// Some proxies may reject the change, but too few for its record to be pinned to an earlier version. Report that as
+	// a rejection too.
 	for fleet, index := range p.rejectingFleets {
 		if why := t.cfg.Fleets.Converged(fleet, index, c.Key).Rejected; why != "" && t.cfg.ModifiedIndex(c.Key) == c.Index {
 			return api.Liveness{State: api.ChangeRejected, Reason: why}
 		}
 	}
 	out := p.Liveness
-	out.Stages = e.stages(out.Time)
+	out.Stages = e.stageDurations(out.Time)
 	if out.State == api.ChangeLive {
 		for _, s := range out.Stages {
 			out.Seconds += s.Seconds

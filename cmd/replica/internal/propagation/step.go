@@ -11,10 +11,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// entry is a log entry that changed more than endpoints.
-type entry struct {
+// trackedEntry is a Raft log entry that the Tracker follows. Entries that change only endpoints are not tracked.
+type trackedEntry struct {
 	index                  uint64
-	receivedAt, proposedAt time.Time // by the clock of the shard's owner; zero if unknown
+	receivedAt, proposedAt time.Time // by the clock of the replica that compiled the change; zero if unknown
 	batch                  *batch
 	rejected               map[record.Key]string // records pinned to an earlier version, with the reason
 	// globalPolicies lists the global policies that the entry changed. They reach proxies through later entries.
@@ -24,22 +24,23 @@ type entry struct {
 // batch holds the entries of one member cluster that were assembled together. They reach each fleet as one update, and
 // so become live together.
 type batch struct {
-	entries              []*entry
+	entries              []*trackedEntry
 	takenAt, assembledAt time.Time
 	fleets               map[string]fleetProgress // the fleets that the batch changed
-	pendingFleets        int                      // number of fleets that have not ACKed the batch
+	pendingFleetCount    int                      // number of fleets that have not ACKed the batch
 	liveAt               time.Time                // time of the latest ACK by a fleet with proxies, or zero
 }
 
-// fleetProgress is the progress of a batch in one fleet.
+// fleetProgress records which index one fleet must ACK for a batch, and whether it has done so.
 type fleetProgress struct {
-	index   uint64
-	acked   bool
-	proxies int // number of proxies that counted when the fleet ACKed the batch
+	index      uint64
+	acked      bool
+	proxyCount int // number of proxies whose ACK was required, at the time when the fleet ACKed the batch
 }
 
-// Assembled records one step of the serving pipeline. This replica took events from its store at the time taken, and
-// has just handed the result to its xDS server. fleets holds the index that each changed fleet must ACK.
+// Assembled records one step of the serving pipeline, whose result this replica has just handed to its xDS server.
+// events are the store events in the step, and taken is when the step began. fleets holds the index that each changed
+// fleet must ACK.
 func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[string]uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,7 +64,8 @@ func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[st
 		cluster, _, _ := record.SplitName(fleet)
 		own := batches[cluster]
 		t.addPendingAck(fleet, pendingAck{index, now, own})
-		if e := findEntry(t.entries[first:], index); e != nil && e.batch != own { // The fleet imports from e's cluster.
+		// The fleet imports a Service from the cluster that this entry changed.
+		if e := findEntry(t.entries[first:], index); e != nil && e.batch != own {
 			t.addPendingAck(fleet, pendingAck{index, now, e.batch})
 		}
 	}
@@ -79,8 +81,8 @@ func isContentChange(c store.Change) bool {
 		(c.Was != nil || c.Record == nil || c.Record.Modified == c.Index)
 }
 
-// isGlobal reports whether r is the record of a global policy. r may be nil.
-func isGlobal(r *store.Record) bool {
+// isGlobalPolicy reports whether r is the record of a global policy. r may be nil.
+func isGlobalPolicy(r *store.Record) bool {
 	if r == nil || r.Key.Kind != record.KindPolicy {
 		return false
 	}
@@ -88,13 +90,13 @@ func isGlobal(r *store.Record) bool {
 	return record.Unmarshal(r.Cur.Payload, &p) == nil && p.Global != nil
 }
 
-func (b *batch) add(e store.Event) *entry {
-	out := &entry{index: e.Index, batch: b}
+func (b *batch) add(e store.Event) *trackedEntry {
+	out := &trackedEntry{index: e.Index, batch: b}
 	if p := e.Put; p != nil && p.Proposed != 0 {
 		out.receivedAt, out.proposedAt = time.UnixMicro(p.Received), time.UnixMicro(p.Proposed)
 	}
 	for _, c := range e.Changes {
-		if isGlobal(c.Record) || isGlobal(c.Was) {
+		if isGlobalPolicy(c.Record) || isGlobalPolicy(c.Was) {
 			out.globalPolicies = append(out.globalPolicies, c.Key)
 		}
 	}
@@ -111,20 +113,21 @@ func (t *Tracker) addPendingAck(fleet string, w pendingAck) {
 	}
 	if w.batch != nil {
 		w.batch.fleets[fleet] = fleetProgress{index: w.index}
-		w.batch.pendingFleets++
+		w.batch.pendingFleetCount++
 	}
-	if len(waits) >= 2*maxEntries { // The entries of the oldest pendingAck are already forgotten.
+	if len(waits) >= 2*maxEntries { // Drop the oldest pendingAck, whose log entries the Tracker has already forgotten.
 		waits[1].since, waits = waits[0].since, waits[1:]
 	}
 	t.pendingAcks[fleet] = append(waits, w)
 	t.scheduleCheck(fleet) // Proxies on other replicas may have ACKed already.
 }
 
-// markRejected marks a change as rejected if the event e pins its record. The caller holds mu.
+// markRejected handles an event that pins records to earlier versions: it marks the changes that wrote the records'
+// current versions as rejected. The caller holds mu.
 func (t *Tracker) markRejected(e store.Event) {
 	for _, c := range e.Changes {
 		for _, pin := range c.Pins {
-			// The pin is about an earlier version.
+			// Skip a pin that was caused by a version other than the current one.
 			if c.Record == nil || !strings.HasPrefix(pin.Hash, c.Record.Cur.Hash) {
 				continue
 			}
@@ -139,35 +142,35 @@ func (t *Tracker) markRejected(e store.Event) {
 }
 
 // findEntry returns the entry with the given index, or nil.
-func findEntry(entries []*entry, index uint64) *entry {
-	i, ok := slices.BinarySearchFunc(entries, index, func(e *entry, i uint64) int { return cmp.Compare(e.index, i) })
+func findEntry(entries []*trackedEntry, index uint64) *trackedEntry {
+	i, ok := slices.BinarySearchFunc(entries, index, func(e *trackedEntry, i uint64) int { return cmp.Compare(e.index, i) })
 	if !ok {
 		return nil
 	}
 	return entries[i]
 }
 
-// recordAck records that a fleet has ACKed the batch. If that makes the batch live, it returns the stages of each
-// entry.
+// recordAck records that a fleet has ACKed the batch. If that makes the batch live, it returns the stage durations of
+// each entry in the batch.
 func (b *batch) recordAck(fleet string, proxies int, now time.Time) (live [][]api.Stage) {
 	b.fleets[fleet] = fleetProgress{b.fleets[fleet].index, true, proxies}
 	if proxies > 0 {
 		b.liveAt = now
 	}
-	b.pendingFleets--
-	if b.pendingFleets > 0 || b.liveAt.IsZero() {
+	b.pendingFleetCount--
+	if b.pendingFleetCount > 0 || b.liveAt.IsZero() {
 		return nil
 	}
 	for _, e := range b.entries {
-		live = append(live, e.stages(b.liveAt))
+		live = append(live, e.stageDurations(b.liveAt))
 	}
 	return live
 }
 
-// stages returns the durations of the entry's finished stages. live is the time at which the entry became live, or zero
+// stageDurations returns the durations of the entry's finished stages. live is the time at which the entry became live, or zero
 // if it is not live yet. The commit stage starts and ends on different clocks, so a negative duration is rounded up to
 // zero.
-func (e *entry) stages(live time.Time) (out []api.Stage) {
+func (e *trackedEntry) stageDurations(live time.Time) (out []api.Stage) {
 	add := func(name string, from, to time.Time) {
 		if !from.IsZero() && !to.IsZero() {
 			out = append(out, api.Stage{Name: name, Seconds: max(0, to.Sub(from)).Round(time.Microsecond).Seconds()})

@@ -21,10 +21,10 @@ import (
 
 const (
 	// maxEntries is the number of log entries that a Tracker remembers. It exceeds the number of route edits that the
-	// history holds.
+	// change history holds, so that the history can show when each of them became live.
 	maxEntries = 20_000
-	// recheckInterval is how often all pending ACKs are checked. Polling is needed because a proxy sends no report when
-	// it stops counting towards its fleet.
+	// recheckInterval is how often all pending ACKs are checked. Polling is needed because no report arrives when a
+	// fleet stops waiting for one of its proxies.
 	recheckInterval = time.Second
 )
 
@@ -51,7 +51,7 @@ type Tracker struct {
 	// mu is never held during a call to cfg.Fleets, because that call waits for the pipeline step that calls Assembled.
 	mu          sync.Mutex
 	termStart   time.Time               // start of this term as leader; zero if this replica is not the leader
-	entries     []*entry                // sorted by index
+	entries     []*trackedEntry         // sorted by index
 	pendingAcks map[string][]pendingAck // by fleet, oldest first; no list is empty
 	// fleetsToCheck holds the fleets with pending ACKs whose proxies have reported since the last check.
 	fleetsToCheck map[string]bool
@@ -61,7 +61,7 @@ type Tracker struct {
 type pendingAck struct {
 	index uint64
 	since time.Time
-	batch *batch // nil if no history entry depends on this ACK
+	batch *batch // nil if the index belongs to no tracked entry, as for a change of endpoints
 }
 
 // New returns a Tracker that ignores all calls until BeginTerm is called.
@@ -77,7 +77,8 @@ func (t *Tracker) BeginTerm(lastChanges func() map[string]uint64) {
 	t.mu.Lock()
 	t.termStart = now
 	t.mu.Unlock()
-	fleets := lastChanges() // This runs after termStart is set, so that no step is missed in between.
+	// Call this after termStart is set. From then on Assembled records every pipeline step, so none is missed.
+	fleets := lastChanges()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for fleet, index := range fleets {
@@ -120,7 +121,7 @@ func (t *Tracker) scheduleCheck(fleet string) {
 func (t *Tracker) Run(ctx context.Context) {
 	tick := loop.After(recheckInterval)
 	for all := true; ; {
-		for _, fleet := range t.takeFleets(all) {
+		for _, fleet := range t.takeFleetsToCheck(all) {
 			contain.Do(nil, "timing the changes of "+fleet, func() { t.checkFleet(fleet, all) })
 		}
 		select {
@@ -135,8 +136,8 @@ func (t *Tracker) Run(ctx context.Context) {
 	}
 }
 
-// takeFleets returns and clears fleetsToCheck. If all is set, it returns every fleet with pending ACKs instead.
-func (t *Tracker) takeFleets(all bool) []string {
+// takeFleetsToCheck returns and clears fleetsToCheck. If all is set, it returns every fleet with pending ACKs instead.
+func (t *Tracker) takeFleetsToCheck(all bool) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	reported := t.fleetsToCheck
@@ -147,9 +148,9 @@ func (t *Tracker) takeFleets(all bool) []string {
 	return slices.Collect(maps.Keys(reported))
 }
 
-// checkFleet completes the pending ACKs that a fleet's proxies have acknowledged. Unless thorough is set, it counts the
-// proxies only if the oldest pending ACK may be complete, because a large fleet reports one change in hundreds of
-// batches.
+// checkFleet completes the pending ACKs that a fleet's proxies have acknowledged. Counting the fleet's proxies is
+// costly, and the ACKs of a large fleet for one change arrive in hundreds of reports. Unless thorough is set,
+// checkFleet therefore counts only if the oldest pending ACK may be complete.
 func (t *Tracker) checkFleet(fleet string, thorough bool) {
 	t.mu.Lock()
 	waits := t.pendingAcks[fleet]
@@ -157,7 +158,8 @@ func (t *Tracker) checkFleet(fleet string, thorough bool) {
 		t.mu.Unlock()
 		return
 	}
-	// The queries below do not cover ACKs that are added later.
+	// Remember the range of indexes now, because the queries below say nothing about pending ACKs that are added after
+	// the unlock.
 	oldest, newest := waits[0].index, waits[len(waits)-1].index
 	t.mu.Unlock()
 	acked, _ := t.cfg.Fleets.AckedIndex(fleet)

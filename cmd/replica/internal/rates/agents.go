@@ -13,11 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 )
 
-// agentTimeout is how long a replica waits for the answers of its agents.
+// agentTimeout is how long a replica waits for answers from the agents of its proxies.
 const agentTimeout = time.Second
 
-// sumCall asks a replica for the rates of the proxies that it serves.
-const sumCall call.Call[sumRequest, rateSum] = "rates"
+// sumRatesCall asks a replica for the rates of the proxies that it serves.
+const sumRatesCall call.Call[sumRequest, rateSum] = "rates"
 
 type sumRequest struct {
 	Fleet  string        `json:"fleet"`
@@ -53,7 +53,7 @@ type Agents struct {
 }
 
 // Handle registers the handler for rate queries from other replicas.
-func (a Agents) Handle(m call.Mux) { sumCall.Handle(m, a.sumRates) }
+func (a Agents) Handle(m call.Mux) { sumRatesCall.Handle(m, a.sumRates) }
 
 func (a Agents) sumRates(ctx context.Context, q sumRequest) (total rateSum, _ error) {
 	elsewhere := q.SentTo != "" && !strings.HasPrefix(q.Fleet, q.SentTo+"/")
@@ -64,22 +64,22 @@ func (a Agents) sumRates(ctx context.Context, q sumRequest) (total rateSum, _ er
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	answers := a.Ask(ctx, q.Fleet, question)
-	if a.AskEdges != nil { // A fleet has agents in both places only while it moves.
+	if a.AskEdges != nil { // A fleet has agents on both the group and edge replicas only while it moves between them.
 		answers = append(answers, a.AskEdges(ctx, q.Fleet, question)...)
 	}
 	for _, answer := range answers {
 		if q.SentTo != "" {
-			total.add(totalsOf(answer))
+			total.add(parseTotals(answer))
 		} else {
-			total.add(ratesOf(answer, q.Keys))
+			total.add(parseRates(answer, q.Keys))
 		}
 	}
 	return total, nil
 }
 
-// ratesOf parses the rates in an agent's answer, which is untrusted. If the answer has no valid rates, the result
+// parseRates parses the rates in an agent's answer, which is untrusted. If the answer has no valid rates, the result
 // counts no proxy.
-func ratesOf(body []byte, asked []traffic.Key) rateSum {
+func parseRates(body []byte, asked []traffic.Key) rateSum {
 	var answer traffic.Answer
 	if json.Unmarshal(body, &answer) != nil || answer.Seconds < 1 || answer.Seconds > time.Hour.Seconds() {
 		return rateSum{}

@@ -40,18 +40,18 @@ func (m Meter) Traffic(ctx context.Context, q api.GraphQuery) (api.Traffic, erro
 	if err != nil {
 		return api.Traffic{}, err
 	}
-	backends, routes := backendKeys(g), routeKeys(g)
+	backends, routes := backendMetricKeys(g), routeMetricKeys(g)
 	shared := slices.AppendSeq(slices.Collect(maps.Values(backends)), maps.Values(routes))
 	requests := make([]sumRequest, len(g.Gateways))
 	for i, gateway := range g.Gateways {
 		requests[i] = sumRequest{Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name),
-			Keys: slices.AppendSeq(slices.Clone(shared), maps.Values(portKeys(gateway)))}
+			Keys: slices.AppendSeq(slices.Clone(shared), maps.Values(portMetricKeys(gateway)))}
 	}
 	out := api.Traffic{Ports: map[string]api.Rate{}}
 	var total rateSum
 	for i, fleet := range m.askReplicas(ctx, requests) {
 		total.add(fleet)
-		maps.Copy(out.Ports, fleet.ratesByName(portKeys(g.Gateways[i])))
+		maps.Copy(out.Ports, fleet.ratesByName(portMetricKeys(g.Gateways[i])))
 		for _, v := range g.Gateways[i].Versions {
 			out.Proxies.Total += v.Count
 		}
@@ -71,7 +71,7 @@ func (m Meter) askReplicas(ctx context.Context, requests []sumRequest) []rateSum
 	defer cancel()
 	replicas, ask := []string{""}, func(_ string, q sumRequest) (rateSum, error) { return m.Own.sumRates(ctx, q) }
 	if g, err := m.Member(); err == nil {
-		replicas, ask = m.Replicas(), func(id string, q sumRequest) (rateSum, error) { return sumCall.Ask(ctx, g, id, q) }
+		replicas, ask = m.Replicas(), func(id string, q sumRequest) (rateSum, error) { return sumRatesCall.Ask(ctx, g, id, q) }
 	}
 	out := make([]rateSum, len(requests))
 	var mu sync.Mutex
@@ -93,11 +93,11 @@ func (m Meter) askReplicas(ctx context.Context, requests []sumRequest) []rateSum
 	return out
 }
 
-// graphKeys maps the names of ports, routes or backends in an api.Traffic to their metric keys.
-type graphKeys map[string]traffic.Key
+// metricKeysByName maps the names under which api.Traffic lists ports, routes or backends to the keys of their metrics.
+type metricKeysByName map[string]traffic.Key
 
 // ratesByName returns the rate for each name in p. The result is empty if no proxy has data.
-func (s rateSum) ratesByName(p graphKeys) map[string]api.Rate {
+func (s rateSum) ratesByName(p metricKeysByName) map[string]api.Rate {
 	out := map[string]api.Rate{}
 	for name, k := range p {
 		if s.Proxies > 0 {
@@ -107,8 +107,8 @@ func (s rateSum) ratesByName(p graphKeys) map[string]api.Rate {
 	return out
 }
 
-func portKeys(g api.GraphGateway) graphKeys {
-	out := graphKeys{}
+func portMetricKeys(g api.GraphGateway) metricKeysByName {
+	out := metricKeysByName{}
 	for _, l := range g.Listeners {
 		if l.Protocol == "HTTP" || l.Protocol == "HTTPS" {
 			out[fmt.Sprintf("%s/%s:%d", g.Namespace, g.Name, l.Port)] = traffic.PortKey(l.Protocol, fmt.Sprint(l.Port))
@@ -117,9 +117,9 @@ func portKeys(g api.GraphGateway) graphKeys {
 	return out
 }
 
-// backendKeys returns the keys of the backends of HTTPRoutes and GRPCRoutes. The backends of L4 routes receive
-// connections, not requests.
-func backendKeys(g api.Graph) graphKeys {
+// backendMetricKeys returns the metric keys of the backends of HTTPRoutes and GRPCRoutes. It skips the backends of L4
+// routes, which receive connections, not requests.
+func backendMetricKeys(g api.Graph) metricKeysByName {
 	used := map[string]bool{}
 	for _, r := range g.Routes {
 		for _, rule := range r.Rules {
@@ -128,17 +128,18 @@ func backendKeys(g api.Graph) graphKeys {
 			}
 		}
 	}
-	out := graphKeys{}
+	out := metricKeysByName{}
 	for _, b := range g.Backends {
-		if used[b.ID] && b.ID == b.String() { // A backend that the rule cannot use has a different ID.
+		// Skip backends that their rule cannot use. The graph gives those an ID that differs from their name.
+		if used[b.ID] && b.ID == b.String() {
 			out[b.ID] = traffic.BackendKey(b.Kind, b.Namespace, b.Name, strconv.Itoa(b.Port))
 		}
 	}
 	return out
 }
 
-func routeKeys(g api.Graph) graphKeys {
-	out := graphKeys{}
+func routeMetricKeys(g api.Graph) metricKeysByName {
+	out := metricKeysByName{}
 	for _, r := range g.Routes {
 		name, key := r.Kind+" "+r.Namespace+"/"+r.Name, traffic.RouteKey(r.Kind, r.Namespace, r.Name)
 		out[name] = key

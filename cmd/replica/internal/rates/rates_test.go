@@ -50,7 +50,7 @@ func (r replicas) Call(ctx context.Context, id, _ string, body []byte) ([]byte, 
 		<-ctx.Done()
 	}
 	if agents, ok := r.agents[id]; ok {
-		return sumCall.Handler(agents.sumRates)(ctx, "", body)
+		return sumRatesCall.Handler(agents.sumRates)(ctx, "", body)
 	}
 	return nil, errors.New("no answer")
 }

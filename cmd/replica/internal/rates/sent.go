@@ -15,7 +15,8 @@ type Totals struct {
 	Proxies int
 }
 
-// Totals returns each fleet's request counters that show the progress of draining a member cluster.
+// Totals returns, for each of the fleets, the request counters that show how much traffic the given member cluster
+// still receives. They are used to follow the progress of a drain.
 func (m Meter) Totals(ctx context.Context, fleets []string, cluster string) (out []Totals) {
 	requests := make([]sumRequest, len(fleets))
 	for i, fleet := range fleets {
@@ -27,9 +28,9 @@ func (m Meter) Totals(ctx context.Context, fleets []string, cluster string) (out
 	return out
 }
 
-// totalsOf parses the counters in an agent's answer. If the answer has no counters, as with an agent of an earlier
+// parseTotals parses the counters in an agent's answer. If the answer has no counters, as with an agent of an earlier
 // release, the result counts no proxy.
-func totalsOf(body []byte) rateSum {
+func parseTotals(body []byte) rateSum {
 	var answer traffic.Answer
 	if json.Unmarshal(body, &answer) != nil || answer.Totals == nil {
 		return rateSum{}

@@ -22,7 +22,7 @@ import (
 func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.ClusterAnswer, err error) {
 	entry, known := r.Store.Cluster(q.Cluster)
 	if !known || !entry.Registered() {
-		return r.checkConfigured(ctx, q.Cluster, entry.UID)
+		return r.checkConfiguredCluster(ctx, q.Cluster, entry.UID)
 	}
 	access, err := UnsealAccess(r.Key, entry)
 	if err != nil {
@@ -30,18 +30,19 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	}
 	to := access.Config(r.cfg.Pod)
 	points := registration.Check(ctx, to, entry.UID, entry.Scope)
-	if len(points) > 1 { // The API server answers.
+	if len(points) > 1 { // Check goes beyond its first result only if the API server answers.
 		points = append(points, registration.CheckClass(ctx, to, r.cfg.ControllerNames))
 	}
 	answer.Checks = toCheckPoints(q.Cluster, points)
-	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
+	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkCredentialLifetime(entry, time.Now()))
 	answer.Checks = append(answer.Checks, r.checkConnectionsOnWriter(ctx, entry.Name)...)
-	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, r.Acks.All()), r.checkEdges(entry))
+	answer.Checks = slices.Concat(answer.Checks, checkUnmanagedEnvoys(entry, r.Acks.All()), r.checkEdgeReplicas(entry))
 	return answer, nil
 }
 
-// checkConfigured checks the API server of a cluster that is in this replica's configuration.
-func (r *Registry) checkConfigured(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer, err error) {
+// checkConfiguredCluster implements Check for a cluster that comes from this replica's configuration rather than from a
+// registration.
+func (r *Registry) checkConfiguredCluster(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer, err error) {
 	c := r.cfg.Cluster(cluster)
 	if c == nil {
 		return answer, fmt.Errorf("there is no member cluster %q with an API server; see fleetgate cluster list",
@@ -65,8 +66,8 @@ func toCheckPoints(cluster string, all []registration.Point) (out []api.CheckPoi
 	return out
 }
 
-// checkEdges checks whether the edge replicas that the Envoys of a cluster use are connected to the group.
-func (r *Registry) checkEdges(entry store.Cluster) []api.CheckPoint {
+// checkEdgeReplicas checks whether the edge replicas that the Envoys of a cluster use are connected to the group.
+func (r *Registry) checkEdgeReplicas(entry store.Cluster) []api.CheckPoint {
 	if !UsesEdgeReplicas(entry) {
 		return nil
 	}
@@ -83,9 +84,9 @@ func (r *Registry) checkEdges(entry store.Cluster) []api.CheckPoint {
 		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}
 }
 
-// checkEnvoys returns a failed check if Envoy pods are connected from namespaces in which Fleetgate is no longer
+// checkUnmanagedEnvoys returns a failed check if Envoy pods are connected from namespaces in which Fleetgate is no longer
 // allowed to run Envoys.
-func checkEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
+func checkUnmanagedEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
 	left := map[string]bool{}
 	for _, p := range proxies {
 		cluster, namespace, gateway := record.SplitName(p.Fleet)
@@ -101,8 +102,8 @@ func checkEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
 		Remedy: "allow these namespaces again (fleetgate cluster add), or delete the Deployments"}}
 }
 
-// checkLifetime checks how long the credentials of a cluster are still valid.
-func checkLifetime(entry store.Cluster, now time.Time) api.CheckPoint {
+// checkCredentialLifetime checks how long the credentials of a cluster are still valid.
+func checkCredentialLifetime(entry store.Cluster, now time.Time) api.CheckPoint {
 	p := api.CheckPoint{What: "credentials", OK: true, Detail: "do not expire"}
 	if entry.Expires == 0 {
 		return p

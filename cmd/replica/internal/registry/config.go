@@ -20,19 +20,21 @@ type Config struct {
 	EdgeOf        string
 }
 
-// DeclarationLocation is the kind, cluster and namespace of another project's objects that declare member clusters.
+// DeclarationLocation says where to find objects of another project that Fleetgate treats as declarations of member
+// clusters: their kind, and the cluster and namespace that hold them.
 type DeclarationLocation struct{ Kind, Cluster, Namespace string }
 
 // ClusterConfig is the configuration of a member cluster: an API server, or directories of manifests.
 type ClusterConfig struct {
-	Name       string      `json:"name"`
-	Kubeconfig string      `json:"kubeconfig,omitempty"`
-	Context    string      `json:"context,omitempty"`   // the kubeconfig context; empty means the current context
-	InCluster  bool        `json:"inCluster,omitempty"` // the cluster in which this replica runs
-	Dirs       []string    `json:"dirs"`
-	StatusDir  string      `json:"statusDir"`
-	Addresses  []string    `json:"addresses,omitempty"` // addresses of Gateways whose fleets are not provisioned
-	Scope      scope.Scope `json:"scope,omitzero"`
+	Name       string   `json:"name"`
+	Kubeconfig string   `json:"kubeconfig,omitempty"`
+	Context    string   `json:"context,omitempty"`   // the kubeconfig context; empty means the current context
+	InCluster  bool     `json:"inCluster,omitempty"` // the cluster in which this replica runs
+	Dirs       []string `json:"dirs"`
+	StatusDir  string   `json:"statusDir"`
+	// the addresses to report for Gateways whose Envoys Fleetgate does not run
+	Addresses []string    `json:"addresses,omitempty"`
+	Scope     scope.Scope `json:"scope,omitzero"`
 
 	// XDS and Certificates are the addresses at which the Envoys provisioned in this cluster reach the group. They
 	// default to --fleet-xds and --fleet-certificates.

@@ -26,20 +26,20 @@ import (
 // refused. Its maps are keyed by installation.Declaration.Origin.
 type declarationResults struct {
 	mu       sync.Mutex
-	refusals map[string]refusal
+	refusals map[string]declarationRefusal
 	origins  map[string]bool // the declaring objects and files that exist
 }
 
-// refusal is the reason why the declaration of a cluster was refused.
-type refusal struct{ cluster, reason string }
+// declarationRefusal is the reason why the declaration of a cluster was refused.
+type declarationRefusal struct{ cluster, reason string }
 
-// set records the result for a declaration, and reports whether the result has changed.
-func (d *declarationResults) set(origin string, r refusal) (changed bool) {
+// setResult records the result for a declaration, and reports whether the result has changed.
+func (d *declarationResults) setResult(origin string, r declarationRefusal) (changed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	changed = d.refusals[origin] != r
 	if d.refusals == nil {
-		d.refusals = map[string]refusal{}
+		d.refusals = map[string]declarationRefusal{}
 	}
 	d.refusals[origin] = r
 	if r.reason == "" {
@@ -48,24 +48,24 @@ func (d *declarationResults) set(origin string, r refusal) (changed bool) {
 	return changed
 }
 
-// setOrigins replaces the declarations whose origins begin with place. It forgets the refusals of declarations that no
-// longer exist there.
-func (d *declarationResults) setOrigins(place string, all []installation.Declaration) {
+// setOrigins records all current declarations of one source, which is identified by the prefix of its origins. It
+// forgets the refusals of that source's declarations that no longer exist.
+func (d *declarationResults) setOrigins(originPrefix string, all []installation.Declaration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.origins == nil {
 		d.origins = map[string]bool{}
 	}
-	maps.DeleteFunc(d.origins, func(origin string, _ bool) bool { return strings.HasPrefix(origin, place) })
+	maps.DeleteFunc(d.origins, func(origin string, _ bool) bool { return strings.HasPrefix(origin, originPrefix) })
 	for _, one := range all {
 		d.origins[one.Origin] = true
 	}
-	maps.DeleteFunc(d.refusals, func(origin string, _ refusal) bool {
-		return strings.HasPrefix(origin, place) && !d.origins[origin]
+	maps.DeleteFunc(d.refusals, func(origin string, _ declarationRefusal) bool {
+		return strings.HasPrefix(origin, originPrefix) && !d.origins[origin]
 	})
 }
 
-func (d *declarationResults) has(origin string) bool {
+func (d *declarationResults) hasOrigin(origin string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.origins[origin]
@@ -96,19 +96,20 @@ func (d *declarationResults) addRefusedTo(clusters []api.MemberCluster) []api.Me
 	return clusters
 }
 
-// declarationSource is a place where objects or files declare member clusters.
+// declarationSource is a namespace or a directory whose objects or files declare member clusters.
 type declarationSource struct {
-	originPrefix string // prefix of the origins of the source's declarations
-	permissions  string // the permissions required to read the source
-	follow       func(ctx context.Context, changed func([]installation.Declaration), report func(error))
-	notify       func(member.Notice) // emits an event on a declaring object
+	originPrefix        string // prefix of the origins of the source's declarations
+	requiredPermissions string // the permissions required to read the source
+	follow              func(ctx context.Context, changed func([]installation.Declaration), report func(error))
+	notify              func(member.Notice) // emits an event on a declaring object
 	// confirmGone returns an error if a declaration that this replica no longer sees may still exist.
 	confirmGone func(ctx context.Context, origin string) error
 }
 
 // These delays are used by followDeclarations.
 const (
-	// declarationRetryDelay is the delay after a refusal. The cluster may be reachable by then.
+	// declarationRetryDelay is how long to wait before a refused declaration is tried again. Its cluster may be
+	// reachable by then.
 	declarationRetryDelay = 15 * time.Second
 	// credentialRefreshInterval is how often credentials that a declaration refers to are read again. The tokens in
 	// them often expire after an hour.
@@ -120,7 +121,7 @@ const (
 func (r *Registry) followDeclarations(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for _, open := range r.declarationSources() {
+	for _, open := range r.declarationSourceOpeners() {
 		running.Go(func() {
 			contain.Keep(ctx, r.Log, "following declarations of clusters", func(ctx context.Context) {
 				if d, ok := r.openSource(ctx, open); ok {
@@ -151,9 +152,9 @@ func (r *Registry) openSource(ctx context.Context, open func() (declarationSourc
 	}
 }
 
-// declarationSources returns a function that opens each source of declarations: the replicas' own namespace, and every
-// source that the configuration names.
-func (r *Registry) declarationSources() (out []func() (declarationSource, error)) {
+// declarationSourceOpeners returns one function for each source of declarations, which opens that source. The sources
+// are the replicas' own namespace, and the directory and namespaces that the configuration names.
+func (r *Registry) declarationSourceOpeners() (out []func() (declarationSource, error)) {
 	if r.cfg.HomeNamespace != "" {
 		out = append(out, r.openHomeSource)
 	}
@@ -161,7 +162,7 @@ func (r *Registry) declarationSources() (out []func() (declarationSource, error)
 		out = append(out, r.openFileSource)
 	}
 	for _, from := range r.cfg.ClustersFrom {
-		out = append(out, func() (declarationSource, error) { return r.openForeignSource(from) })
+		out = append(out, func() (declarationSource, error) { return r.openThirdPartySource(from) })
 	}
 	return out
 }
@@ -169,7 +170,7 @@ func (r *Registry) declarationSources() (out []func() (declarationSource, error)
 // openFileSource returns the source that reads kubeconfig files from Config.ClustersDir.
 func (r *Registry) openFileSource() (declarationSource, error) {
 	dir := r.cfg.ClustersDir
-	return declarationSource{originPrefix: installation.FileOrigin + " " + dir + "/", permissions: "a readable directory",
+	return declarationSource{originPrefix: installation.FileOrigin + " " + dir + "/", requiredPermissions: "a readable directory",
 		confirmGone: r.confirmFileGone,
 		notify:      func(member.Notice) {},
 		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
@@ -177,8 +178,9 @@ func (r *Registry) openFileSource() (declarationSource, error) {
 		}}, nil
 }
 
-// openHomeSource returns the source that reads declaring Secrets from the namespace in which Fleetgate is installed. A
-// voter reads that namespace with the home cluster's registered credentials.
+// openHomeSource returns the source that reads the Secrets that declare member clusters from the namespace in which
+// Fleetgate is installed. A voter runs in another cluster, so it reads that namespace with the credentials that are
+// registered for the home cluster.
 func (r *Registry) openHomeSource() (declarationSource, error) {
 	if r.cfg.VoterIn == "" {
 		home, err := r.OpenHome()
@@ -186,7 +188,7 @@ func (r *Registry) openHomeSource() (declarationSource, error) {
 			return declarationSource{}, err
 		}
 		d := newObjectSource(home, r.cfg.HomeNamespace, installation.OwnSecrets)
-		d.notify, d.confirmGone = r.notifyHome, uninstallCheck(r.Lifecycle)
+		d.notify, d.confirmGone = r.emitEventInHomeCluster, newUninstallCheck(r.Lifecycle)
 		return d, nil
 	}
 	to, err := r.HomeConnection()
@@ -197,10 +199,10 @@ func (r *Registry) openHomeSource() (declarationSource, error) {
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d, stays := newObjectSource(home, r.cfg.InstalledIn, installation.OwnSecrets), uninstallCheck(home.Lifecycle(homePod))
-	d.notify = r.notifyHome
+	d, stays := newObjectSource(home, r.cfg.InstalledIn, installation.OwnSecrets), newUninstallCheck(home.Lifecycle(firstHomePodName))
+	d.notify = r.emitEventInHomeCluster
 	d.confirmGone = func(ctx context.Context, origin string) error {
-		if err := r.verifyIdentity(ctx, to.Name, to); err != nil {
+		if err := r.verifyClusterUID(ctx, to.Name, to); err != nil {
 			return err
 		}
 		return stays(ctx, origin)
@@ -208,12 +210,13 @@ func (r *Registry) openHomeSource() (declarationSource, error) {
 	return d, nil
 }
 
-// homePod is the name of a pod of the StatefulSet in deploy/replicas.yaml.
-const homePod = "fleetgate-0"
+// firstHomePodName is the name of the first pod of the StatefulSet in deploy/replicas.yaml. A voter uses it to check
+// whether Fleetgate is being uninstalled from the home cluster.
+const firstHomePodName = "fleetgate-0"
 
-// verifyIdentity returns an error unless the cluster still has the UID that the store has recorded for it. If another
+// verifyClusterUID returns an error unless the cluster still has the UID that the store has recorded for it. If another
 // cluster answers at this address, the absence of an object does not mean that the object was deleted.
-func (r *Registry) verifyIdentity(ctx context.Context, cluster string, to kubeclient.Cluster) error {
+func (r *Registry) verifyClusterUID(ctx context.Context, cluster string, to kubeclient.Cluster) error {
 	known, _ := r.Store.Cluster(cluster)
 	uid, err := kubeclient.Identify(ctx, kubeclient.Prepare(to.Connect, r.cfg.Pod))
 	if err == nil && string(uid) != known.UID {
@@ -222,8 +225,8 @@ func (r *Registry) verifyIdentity(ctx context.Context, cluster string, to kubecl
 	return err
 }
 
-// openForeignSource returns the source that reads another project's objects as declarations of member clusters.
-func (r *Registry) openForeignSource(from DeclarationLocation) (declarationSource, error) {
+// openThirdPartySource returns the source that reads another project's objects as declarations of member clusters.
+func (r *Registry) openThirdPartySource(from DeclarationLocation) (declarationSource, error) {
 	by := installation.Conventions[from.Kind]
 	by.Cluster, by.Programs = from.Cluster, r.cfg.AccessPrograms
 	to, err := r.connectionTo(from.Cluster)
@@ -236,7 +239,7 @@ func (r *Registry) openForeignSource(from DeclarationLocation) (declarationSourc
 	}
 	d := newObjectSource(in, from.Namespace, by)
 	d.notify = func(n member.Notice) { r.Notify(from.Cluster, n) }
-	d.confirmGone = func(ctx context.Context, _ string) error { return r.verifyIdentity(ctx, from.Cluster, to) }
+	d.confirmGone = func(ctx context.Context, _ string) error { return r.verifyClusterUID(ctx, from.Cluster, to) }
 	return d, nil
 }
 
@@ -254,13 +257,13 @@ func (r *Registry) connectionTo(cluster string) (kubeclient.Cluster, error) {
 
 // newObjectSource returns a source that reads declarations from the objects in a namespace.
 func newObjectSource(in *installation.Namespace, namespace string, by installation.Convention) declarationSource {
-	return declarationSource{originPrefix: by.Origin(namespace), permissions: "list and watch " + by.Needs(),
+	return declarationSource{originPrefix: by.Origin(namespace), requiredPermissions: "list and watch " + by.Needs(),
 		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			in.FollowClusters(ctx, by, changed, report)
 		}}
 }
 
-func (r *Registry) notifyHome(n member.Notice) {
+func (r *Registry) emitEventInHomeCluster(n member.Notice) {
 	for _, c := range r.List() {
 		entry := c.registration.Load()
 		if c.InCluster || entry != nil && entry.Home {
@@ -269,10 +272,10 @@ func (r *Registry) notifyHome(n member.Notice) {
 	}
 }
 
-// uninstallCheck returns a function for declarationSource.confirmGone. The function returns an error if Fleetgate is
+// newUninstallCheck returns a function for declarationSource.confirmGone. The function returns an error if Fleetgate is
 // being uninstalled, or if it cannot tell. Uninstalling deletes the declaring Secrets, and that must not remove the
 // clusters.
-func uninstallCheck(l *installation.Lifecycle) func(context.Context, string) error {
+func newUninstallCheck(l *installation.Lifecycle) func(context.Context, string) error {
 	return func(ctx context.Context, _ string) error {
 		if l == nil {
 			return nil
@@ -285,14 +288,15 @@ func uninstallCheck(l *installation.Lifecycle) func(context.Context, string) err
 	}
 }
 
-// fileCall is the name of the call that asks a replica whether it has a file.
-const fileCall = "has-cluster-file"
+// hasClusterFileCall is the name of the call that asks a replica whether it still has a given file that declares a
+// member cluster.
+const hasClusterFileCall = "has-cluster-file"
 
 // confirmFileGone returns an error if any replica may still have the declaring file. Each replica reads its own
 // directory, and the directories do not change at the same time.
 func (r *Registry) confirmFileGone(ctx context.Context, origin string) error {
 	for _, m := range r.Store.Replicas() {
-		answer, err := r.group.Call(ctx, m.ID, fileCall, []byte(origin))
+		answer, err := r.group.Call(ctx, m.ID, hasClusterFileCall, []byte(origin))
 		if err != nil {
 			return fmt.Errorf("replica %s may still have it: %w", m.ID, err)
 		}
@@ -303,8 +307,8 @@ func (r *Registry) confirmFileGone(ctx context.Context, origin string) error {
 	return nil
 }
 
-// handleFileCall answers whether this replica has a file that declares a member cluster.
-func (r *Registry) handleFileCall(_ context.Context, _ string, origin []byte) ([]byte, error) {
+// handleHasClusterFile answers whether this replica has a file that declares a member cluster.
+func (r *Registry) handleHasClusterFile(_ context.Context, _ string, origin []byte) ([]byte, error) {
 	if r.cfg.ClustersDir == "" {
 		return nil, nil
 	}
@@ -334,7 +338,7 @@ func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 		}
 		if now != reported && now != "" && ctx.Err() == nil {
 			r.Log.Warn("cannot read what registers member clusters, retrying", "where", d.originPrefix,
-				"needs", d.permissions, "err", err)
+				"needs", d.requiredPermissions, "err", err)
 		}
 		reported = now
 	}
@@ -371,7 +375,7 @@ func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, 
 		})
 	}
 	done = running.Wait() == nil
-	gone, why := undeclaredClusters(r.Store.Clusters(), in.originPrefix, r.declarations.has)
+	gone, why := undeclaredClusters(r.Store.Clusters(), in.originPrefix, r.declarations.hasOrigin)
 	if why != "" {
 		r.Log.Warn("member clusters are not removed, although their declarations are gone", "why", why)
 		return done
@@ -390,14 +394,15 @@ func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, 
 	return done
 }
 
-// undeclaredClusters returns the member clusters that the source with the origin prefix place no longer declares. If
-// most of several declarations disappear at once, a fault is more likely than intent. In that case it returns no
-// clusters, and a message that tells the user how to remove them by hand.
-func undeclaredClusters(entries []store.Cluster, place string, exists func(origin string) bool) (gone []store.Cluster,
+// undeclaredClusters returns the member clusters that one source, identified by the prefix of its origins, has
+// registered but no longer declares. If more than one declaration and more than half of them disappear at once, a fault
+// is more likely than intent. In that case it returns no clusters, and a message that tells the user how to remove them
+// by hand.
+func undeclaredClusters(entries []store.Cluster, originPrefix string, exists func(origin string) bool) (gone []store.Cluster,
 	why string) {
 	known, names := 0, []string(nil)
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Origin, place) {
+		if !strings.HasPrefix(entry.Origin, originPrefix) {
 			continue
 		}
 		known++
@@ -412,23 +417,23 @@ func undeclaredClusters(entries []store.Cluster, place string, exists func(origi
 	return gone, ""
 }
 
-// applyDeclaration registers a declared member cluster if the declaration has changed. It reports a new result with an
-// event on the declaring object.
+// applyDeclaration registers a declared member cluster if the declaration has changed. If the outcome differs from that
+// of the previous attempt, it emits a Kubernetes event on the declaring object.
 func (r *Registry) applyDeclaration(ctx context.Context, in declarationSource, d installation.Declaration) error {
 	err := r.registerDeclared(ctx, d)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	result := refusal{}
+	result := declarationRefusal{}
 	notice := member.Notice{APIVersion: d.Object.APIVersion, Kind: d.Object.Kind, Namespace: d.Object.Namespace,
 		Name: d.Object.Name, UID: d.Object.UID, Reason: "Registered",
 		Text: "member cluster " + d.Cluster + " is registered"}
 	if err != nil {
-		result = refusal{d.Cluster, err.Error()}
+		result = declarationRefusal{d.Cluster, err.Error()}
 		notice.Warning, notice.Reason = true, "NotRegistered"
 		notice.Text = "member cluster " + d.Cluster + " is not registered: " + err.Error()
 	}
-	if !r.declarations.set(d.Origin, result) {
+	if !r.declarations.setResult(d.Origin, result) {
 		return err
 	}
 	if err != nil {
@@ -453,7 +458,7 @@ func (r *Registry) registerDeclared(ctx context.Context, d installation.Declarat
 	if err != nil {
 		return err
 	}
-	sealed, err := r.sealAccess(d.Cluster, access)
+	sealed, err := r.encryptCredentials(d.Cluster, access)
 	if err != nil {
 		return err
 	}

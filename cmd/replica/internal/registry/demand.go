@@ -11,24 +11,25 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 )
 
-// unloadDelay is how long a replica keeps reading a cluster that it no longer needs. If a shard returns within that
-// time, the replica does not have to list the cluster's objects again.
+// unloadDelay is how long a replica keeps reading a cluster that it no longer needs. If the replica is assigned a shard
+// of the cluster again within that time, it does not have to list the cluster's objects again.
 const unloadDelay = 20 * time.Second
 
-// readDemand decides whether this replica reads a cluster. It has no timer of its own, so a replica that stalls does
-// not unload the cluster.
+// readDemand decides whether this replica reads a member cluster. The decision changes only when update is called,
+// never on a timer, so a replica that stalls does not drop the cluster's cached objects.
 type readDemand struct {
-	idle   atomic.Bool   // the source is stopped, and no objects of the cluster are cached
-	events atomic.Uint64 // number of events that the source has delivered
+	idle       atomic.Bool   // the source is stopped, and no objects of the cluster are cached
+	eventCount atomic.Uint64 // number of events that the source has delivered
 
 	mu            sync.Mutex
-	wanted        bool
+	shouldRead    bool
 	unneededSince time.Time          // zero if the cluster was needed at the last update
 	cancelWatch   context.CancelFunc // cancels the context that watch returned last
 }
 
-// update decides whether the cluster is wanted now, and returns the decision. If the decision has changed, update
-// cancels the context that watch returned last.
+// update decides whether this replica should read the cluster, and returns the decision. It should while the cluster is
+// needed, and for unloadDelay afterwards. If the decision has changed, update cancels the context that watch returned
+// last.
 func (d *readDemand) update(needed bool, now time.Time) (wanted bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -37,20 +38,21 @@ func (d *readDemand) update(needed bool, now time.Time) (wanted bool) {
 	} else if d.unneededSince.IsZero() {
 		d.unneededSince = now
 	}
-	wanted = needed || d.wanted && now.Sub(d.unneededSince) < unloadDelay
-	if wanted != d.wanted && d.cancelWatch != nil {
+	wanted = needed || d.shouldRead && now.Sub(d.unneededSince) < unloadDelay
+	if wanted != d.shouldRead && d.cancelWatch != nil {
 		d.cancelWatch()
 	}
-	d.wanted = wanted
+	d.shouldRead = wanted
 	return wanted
 }
 
-// watch returns whether the cluster is wanted, and a context that is canceled when that decision changes.
+// watch returns whether this replica should read the cluster, and a context that is canceled when that decision
+// changes.
 func (d *readDemand) watch(ctx context.Context) (_ context.Context, end func(), wanted bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	ctx, d.cancelWatch = context.WithCancel(ctx)
-	return ctx, d.cancelWatch, d.wanted
+	return ctx, d.cancelWatch, d.shouldRead
 }
 
 // FollowWhileNeeded is like KeepFollowing, but reads the cluster only while this replica needs it. Members of the group
@@ -82,13 +84,13 @@ func (r *Registry) unload(c *Cluster) bool {
 	}
 	c.demand.idle.Store(true)
 	c.Source.(*kube.Source).Forget()
-	c.failure.Store(nil)
+	c.sourceFailure.Store(nil)
 	r.Log.Info("other replicas read a member cluster, and this one does not", "cluster", c.Name)
 	return true
 }
 
-// mustRead reports whether this replica must read a cluster. Every replica reads a directory cluster, because that puts
-// no load on an API server.
+// mustRead reports whether this replica must read a cluster. A cluster that is a directory of manifests is read by
+// every replica, because that puts no load on an API server.
 func mustRead(c *Cluster, needed func(cluster string) bool) bool {
 	_, watched := c.Source.(*kube.Source)
 	return !watched || needed(c.Name)
@@ -107,7 +109,7 @@ func (r *Registry) UpdateDemand() {
 func (c *Cluster) IsIdle() bool { return c.demand.idle.Load() }
 
 // EventCount returns the number of events that the cluster has delivered to this replica.
-func (c *Cluster) EventCount() uint64 { return c.demand.events.Load() }
+func (c *Cluster) EventCount() uint64 { return c.demand.eventCount.Load() }
 
 // WatchedClusters returns the names of the member clusters that have API servers.
 func (r *Registry) WatchedClusters() (names []string) {

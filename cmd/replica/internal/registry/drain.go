@@ -28,5 +28,5 @@ func (r *Registry) Drain(ctx context.Context, cluster string, percent int) error
 		entry.DrainedSince = time.Now().Unix()
 	}
 	entry.Name, entry.Drained = cluster, percent
-	return r.storeCluster(ctx, entry)
+	return r.commitRegistration(ctx, entry)
 }

@@ -13,7 +13,7 @@ import (
 
 func TestDrainsThatAreRefused(t *testing.T) {
 	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, clusterSet: newClusterSet()}
-	r.add(r.newMember(ClusterConfig{Name: "home"}))
+	r.add(r.newCluster(ClusterConfig{Name: "home"}))
 	for _, c := range []struct {
 		cluster string
 		percent int
@@ -34,7 +34,7 @@ func TestAnotherRegistrationKeepsTheDrain(t *testing.T) {
 	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB,
 		Reports: func() map[string]shard.Report { return nil }}, clusterSet: newClusterSet()}
 	known := store.Cluster{Name: "east", UID: "1", Access: []byte("sealed"), Drained: 30, DrainedSince: 7}
-	next, err := r.registrationOf(api.RegisterRequest{Cluster: "east"}, known, "")
+	next, err := r.buildRegistration(api.RegisterRequest{Cluster: "east"}, known, "")
 	if err != nil || next.Drained != 30 || next.DrainedSince != 7 {
 		t.Errorf("%+v: %v", next, err)
 	}
@@ -45,7 +45,7 @@ func TestDrainedClusterThatWasNeverReadIsNotPaused(t *testing.T) {
 	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Draining}})
 	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "home", Drained: 100}}})
 	r := &Registry{Parts: Parts{Store: c.DB}, clusterSet: newClusterSet()}
-	r.add(r.newMember(ClusterConfig{Name: "home"}))
+	r.add(r.newCluster(ClusterConfig{Name: "home"}))
 	if err := r.Pause(t.Context(), "home", true); err == nil || !strings.Contains(err.Error(), "never been read") {
 		t.Errorf("got %v, want a refusal", err)
 	}

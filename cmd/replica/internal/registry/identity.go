@@ -10,13 +10,14 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// identifier assigns identities to the objects of a directory cluster. The cluster's writer proposes the objects that
+// identityAssigner assigns identities (store.Identity), which an API server would normally provide, to the objects of a
+// cluster that is a directory of manifests. One replica, the cluster's writer, proposes identities for the objects that
 // it sees. The other replicas wait until identities for the same versions of the objects are committed.
-type identifier struct{ r *Registry }
+type identityAssigner struct{ r *Registry }
 
-// proposesIdentities reports whether this replica proposes the identities of a cluster's objects. The leader proposes
-// them unless it has named another writer, because a cluster without identities has no shards yet, and therefore no
-// writer.
+// proposesIdentities reports whether this replica proposes the identities of a cluster's objects. That is normally the
+// job of the cluster's writer. But a cluster without identities has no shards yet, and therefore no writer, so the
+// leader does the job until it has chosen another replica as the writer.
 func (r *Registry) proposesIdentities(cluster string) bool {
 	if r.group.IsLeader() {
 		return r.Relay.Reader(cluster) == r.Relay.Self
@@ -25,7 +26,7 @@ func (r *Registry) proposesIdentities(cluster string) bool {
 }
 
 // Identify implements directory.Identifier.
-func (i identifier) Identify(ctx context.Context, cluster string, seen []store.IdentityObservation) ([]store.Identity,
+func (i identityAssigner) Identify(ctx context.Context, cluster string, seen []store.IdentityObservation) ([]store.Identity,
 	error) {
 	events, cancel := i.r.Store.Subscribe()
 	defer cancel()
@@ -65,7 +66,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 
 // committedIdentities returns the committed identities of the objects in seen, and the objects whose identity is not
 // committed yet.
-func (i identifier) committedIdentities(cluster string, seen []store.IdentityObservation) (ids []store.Identity,
+func (i identityAssigner) committedIdentities(cluster string, seen []store.IdentityObservation) (ids []store.Identity,
 	missing []store.IdentityObservation, err error) {
 	ids = make([]store.Identity, len(seen))
 	for n, o := range seen {
@@ -74,7 +75,9 @@ func (i identifier) committedIdentities(cluster string, seen []store.IdentityObs
 			return nil, nil, err
 		}
 		if o.SpecHash == "" && !i.r.proposesIdentities(cluster) {
-			continue // Do not wait: a writer that never saw the object will not delete its identity.
+			// The object was deleted. Do not wait, because a writer that never saw the object will not propose its
+			// deletion.
+			continue
 		}
 		if ok != (o.SpecHash != "") || id.SpecHash != o.SpecHash {
 			missing = append(missing, o)
@@ -86,7 +89,7 @@ func (i identifier) committedIdentities(cluster string, seen []store.IdentityObs
 
 // prune deletes the identities of objects that were deleted while no replica was watching. exists must cover the whole
 // cluster. prune reports whether it succeeded; if not, the caller tries again.
-func (i identifier) prune(ctx context.Context, cluster string, exists func(member.Ref) bool) bool {
+func (i identityAssigner) prune(ctx context.Context, cluster string, exists func(member.Ref) bool) bool {
 	known, err := i.r.Store.Identities(cluster)
 	if err != nil {
 		i.r.Log.Warn("cannot read the identities of objects, retrying", "cluster", cluster, "err", err)
@@ -108,7 +111,8 @@ func (i identifier) prune(ctx context.Context, cluster string, exists func(membe
 	return true
 }
 
-// deletedObjects returns an observation of absence for each known object that no longer exists.
+// deletedObjects returns an observation without a SpecHash, which means "deleted", for each known object that no longer
+// exists.
 func deletedObjects(known []store.Key, exists func(member.Ref) bool) []store.IdentityObservation {
 	var out []store.IdentityObservation
 	for _, k := range known {

@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const maxLabels = 64
+const maxClusterLabels = 64
 
 // ChangeLabels sets and removes labels of a member cluster. It works for both registered and configured clusters.
 func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) (answer api.ClusterAnswer, err error) {
@@ -38,7 +38,7 @@ func (r *Registry) ChangeLabels(ctx context.Context, q api.ClusterLabelRequest) 
 	if err := r.setLabels(&entry, next); err != nil {
 		return answer, err
 	}
-	return answer, r.storeCluster(ctx, entry)
+	return answer, r.commitRegistration(ctx, entry)
 }
 
 // effectsOfLabels returns a message for each global policy that a cluster gains or loses when its labels change from
@@ -65,8 +65,8 @@ func (r *Registry) setLabels(entry *store.Cluster, all labels.Set) error {
 	switch {
 	case len(all) == 0:
 		all = nil
-	case len(all) > maxLabels:
-		return fmt.Errorf("a cluster may have %d labels, not %d: remove some", maxLabels, len(all))
+	case len(all) > maxClusterLabels:
+		return fmt.Errorf("a cluster may have %d labels, not %d: remove some", maxClusterLabels, len(all))
 	case all.Has(record.LabelCluster):
 		return fmt.Errorf("the label %s is always the name of the cluster: choose another", record.LabelCluster)
 	case r.Store.Level() < format.GlobalPolicies:

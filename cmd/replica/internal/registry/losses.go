@@ -22,7 +22,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// scopeChange is a change of a member cluster's scope, or the removal of the cluster.
+// scopeChange is the removal of a member cluster, or a change of its scope: the namespaces that Fleetgate reads there,
+// and what it may write.
 type scopeChange struct {
 	cluster string
 	from    scope.Scope
@@ -71,7 +72,7 @@ func (r *Registry) lossOf(w scopeChange, k record.Key, exporters map[[2]string][
 			return api.Loss{Effect: api.Lifted}, nil
 		}
 	}
-	served, lost := r.parentsOf(w, k)
+	served, lost := r.servingGateways(w, k)
 	switch {
 	case len(served)+len(lost) == 0:
 		return api.Loss{}, nil
@@ -109,9 +110,9 @@ func (r *Registry) lossOf(w scopeChange, k record.Key, exporters map[[2]string][
 	return api.Loss{}, nil
 }
 
-// parentsOf returns the Gateways that currently serve an object, split by whether they remain after the scope change. A
+// servingGateways returns the Gateways that currently serve an object, split by whether they remain after the scope change. A
 // Gateway counts as its own parent.
-func (r *Registry) parentsOf(w scopeChange, k record.Key) (remaining, lost map[string]bool) {
+func (r *Registry) servingGateways(w scopeChange, k record.Key) (remaining, lost map[string]bool) {
 	remaining, lost = map[string]bool{}, map[string]bool{}
 	add := func(cluster, namespace, name string) {
 		if what := "Gateway " + namespace + "/" + name; w.dropsNamespace(cluster, namespace) {
@@ -162,8 +163,8 @@ func gatewaysFirst(all []event.Ref) []event.Ref {
 	return append(gateways, slices.DeleteFunc(all, isGateway)...)
 }
 
-// finalStatusTimeout limits the time for writing final statuses. Its sum with cleanUpTimeout is less than the timeout
-// of a request to the leader.
+// finalStatusTimeout limits the time for writing final statuses. finalStatusTimeout plus cleanUpTimeout must be less
+// than the timeout of a request to the leader, because one request to remove a cluster waits for both.
 const finalStatusTimeout = 25 * time.Second
 
 // writeFinalStatuses writes the last status that the objects get from Fleetgate. The cluster's writer must already have
@@ -176,21 +177,21 @@ func (r *Registry) writeFinalStatuses(ctx context.Context, to *kube.Source, obje
 	return to.ChangeStatuses(ctx, objects, e.Final)
 }
 
-// changeScope commits a registration with a new scope. It then uses the old scope for the writes that the new scope
-// forbids: it writes the final statuses and, if the cluster has become read-only, removes Fleetgate's finalizers. It
-// returns a note for each write that failed.
+// changeScope commits a registration with a new scope. It then cleans up with clients that still have the old scope,
+// because the new scope forbids these writes: it writes the final statuses and, if the cluster has become read-only,
+// removes Fleetgate's finalizers. It returns a note for each write that failed.
 func (r *Registry) changeScope(ctx context.Context, from scope.Scope, next store.Cluster) (notes []string, err error) {
 	to := next.Scope
 	dropped, served := r.abandonedObjects(scopeChange{cluster: next.Name, from: from, to: &to})
 	release := to.ReadOnly && !from.ReadOnly
-	if err := r.storeCluster(ctx, next); err != nil || len(dropped) == 0 && !release {
+	if err := r.commitRegistration(ctx, next); err != nil || len(dropped) == 0 && !release {
 		return nil, err
 	}
 	ctx = context.WithoutCancel(ctx)
 	r.awaitWriterSync(ctx, r.Relay.Reader(next.Name)) // From here on, the writer uses the new scope.
-	note := r.cleanUpReporter(&notes, next.Name)
+	note := r.cleanUpErrorReporter(&notes, next.Name)
 	next.Scope = from
-	c, err := r.openClients(ctx, next)
+	c, err := r.openWithNewClients(ctx, next)
 	if err != nil {
 		note("statuses and finalizers in the cluster were not updated", err)
 		return notes, nil
@@ -212,8 +213,8 @@ const (
 	noteStatusesRemain   = "some of its objects keep a status that is no longer true"
 )
 
-// cleanUpReporter returns a function that logs a clean-up error and appends it to notes.
-func (r *Registry) cleanUpReporter(notes *[]string, cluster string) func(what string, err error) {
+// cleanUpErrorReporter returns a function that logs a clean-up error and appends it to notes.
+func (r *Registry) cleanUpErrorReporter(notes *[]string, cluster string) func(what string, err error) {
 	return func(what string, err error) {
 		if err != nil {
 			r.Log.Warn("cannot clean up a member cluster", "cluster", cluster, "what", what, "err", err)

@@ -19,11 +19,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// openSources creates the source of every configured member cluster, before anything uses the sources. It does not
+// openConfiguredClusters creates the source of every configured member cluster, before anything uses the sources. It does not
 // connect to any cluster.
-func (r *Registry) openSources() error {
+func (r *Registry) openConfiguredClusters() error {
 	for _, config := range r.cfg.Clusters {
-		c, err := r.openMember(config)
+		c, err := r.openConfiguredCluster(config)
 		if err != nil {
 			return fmt.Errorf("member cluster %s: %w", config.Name, err)
 		}
@@ -32,24 +32,24 @@ func (r *Registry) openSources() error {
 	return nil
 }
 
-// openMember returns a member cluster with its source. The source is a directory of manifests, the API server that a
+// openConfiguredCluster returns a member cluster with its source. The source is a directory of manifests, the API server that a
 // kubeconfig names, or the API server of the cluster in which this replica runs.
-func (r *Registry) openMember(config ClusterConfig) (*Cluster, error) {
-	c := r.newMember(config)
+func (r *Registry) openConfiguredCluster(config ClusterConfig) (*Cluster, error) {
+	c := r.newCluster(config)
 	if len(c.Dirs) > 0 {
 		var err error
 		c.Source, err = directory.New(directory.Config{Name: c.Name, Dirs: c.Dirs, StatusDir: c.StatusDir,
-			Identifier: identifier{r}, Logger: r.Log})
+			Identifier: identityAssigner{r}, Logger: r.Log})
 		return c, err
 	}
 	known, _ := r.Store.Cluster(c.Name)
-	return c, r.connect(c, kubeclient.Cluster{UID: types.UID(known.UID),
+	return c, r.createClients(c, kubeclient.Cluster{UID: types.UID(known.UID),
 		Connect: kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context)})
 }
 
-// connect creates the clients for a member cluster's API server. It keeps an existing source, because the source
+// createClients creates the clients for a member cluster's API server. It keeps an existing source, because the source
 // remembers which objects it has already delivered.
-func (r *Registry) connect(c *Cluster, to kubeclient.Cluster) (err error) {
+func (r *Registry) createClients(c *Cluster, to kubeclient.Cluster) (err error) {
 	to.Name, to.Replica, to.Logger, to.Scope = c.Name, r.cfg.Pod, r.Log, c.Scope
 	to.MaxObjects, to.MaxBytes = r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
 	if !c.Scope.ReadOnly {
@@ -65,8 +65,8 @@ func (r *Registry) connect(c *Cluster, to kubeclient.Cluster) (err error) {
 	return err
 }
 
-// Request returns a function that requests Secrets and ConfigMaps of a cluster, or nil if its source delivers every
-// object without a request.
+// Request returns a function that tells a cluster's source which Secrets and ConfigMaps to start and stop delivering.
+// It returns nil if the source delivers every object without being asked.
 func (r *Registry) Request(cluster string) func(added, dropped []event.Ref) {
 	if !r.CreatesEndpointSlices(cluster) {
 		return nil
@@ -81,8 +81,8 @@ func (r *Registry) CreatesEndpointSlices(cluster string) bool {
 	return !isDirectory
 }
 
-// ConfiguredAddresses returns the addresses that a cluster's configuration gives for Gateways whose fleets are not
-// provisioned.
+// ConfiguredAddresses returns the addresses to report for the Gateways of a cluster whose Envoys Fleetgate does not
+// run. They come from the cluster's configuration.
 func (r *Registry) ConfiguredAddresses(cluster string) []string {
 	if c := r.Get(cluster); c != nil {
 		return c.Addresses
@@ -93,7 +93,7 @@ func (r *Registry) ConfiguredAddresses(cluster string) []string {
 // IsFollowing reports whether this replica currently receives the changes of a cluster.
 func (r *Registry) IsFollowing(cluster string) bool {
 	c := r.Get(cluster)
-	if c == nil || c.failure.Load() != nil || c.IsIdle() {
+	if c == nil || c.sourceFailure.Load() != nil || c.IsIdle() {
 		return false
 	}
 	s, ok := c.Source.(member.Prover)
@@ -101,7 +101,8 @@ func (r *Registry) IsFollowing(cluster string) bool {
 }
 
 // Heard implements serving.Config.Heard: it returns the last time at which a cluster's changes are known to have
-// reached this replica. For a directory, that is now, because only the connection to an API server can fail unnoticed.
+// reached this replica. For a directory of manifests it returns the current time, because only the connection to an API
+// server can fail unnoticed.
 func (r *Registry) Heard(ctx context.Context, cluster string) time.Time {
 	c := r.Get(cluster)
 	if c == nil {
@@ -149,8 +150,8 @@ func (r *Registry) IsPaused(cluster string) bool {
 	return entry.Paused
 }
 
-// restartDelay is the delay before a failed source is restarted.
-const restartDelay = 10 * time.Second
+// sourceRestartDelay is the delay before a failed source is restarted.
+const sourceRestartDelay = 10 * time.Second
 
 // KeepFollowing watches a member cluster until ctx is done. A source that fails affects only its own cluster: the last
 // known state of that cluster is still served, and the source is restarted.
@@ -158,8 +159,8 @@ func (r *Registry) KeepFollowing(ctx context.Context, c *Cluster) {
 	follow := func() error {
 		return contain.Call(r.Log, "reading member cluster "+c.Name, func() error { return r.followCluster(ctx, c) })
 	}
-	restartUntilDone(ctx, restartDelay, follow, func(err error) {
-		c.failure.Store(new(fmt.Sprintf("its source stopped and is restarted: %v", err)))
+	restartUntilDone(ctx, sourceRestartDelay, follow, func(err error) {
+		c.sourceFailure.Store(new(fmt.Sprintf("its source stopped and is restarted: %v", err)))
 		r.Log.Error("watching a member cluster failed, retrying", "cluster", c.Name, "err", err)
 	})
 }
@@ -184,7 +185,7 @@ func restartUntilDone(ctx context.Context, wait time.Duration, run func() error,
 // Problems returns the problems of a member cluster's source.
 func (c *Cluster) Problems() []member.Problem {
 	out := c.Source.Problems()
-	for _, why := range []*string{c.failure.Load(), c.warning.Load()} {
+	for _, why := range []*string{c.sourceFailure.Load(), c.taskFailure.Load()} {
 		if why != nil {
 			out = append(out, member.Problem{File: "cluster " + c.Name, Message: *why})
 		}
@@ -192,8 +193,8 @@ func (c *Cluster) Problems() []member.Problem {
 	return out
 }
 
-// recordsOf returns the record keys of the objects that the events changed.
-func recordsOf(cluster string, events []event.Event) (keys []record.Key) {
+// changedRecordKeys returns the record keys of the objects that the events changed.
+func changedRecordKeys(cluster string, events []event.Event) (keys []record.Key) {
 	for _, e := range events {
 		if k, ok := translate.RecordOf(cluster, e); ok {
 			keys = append(keys, k)
@@ -214,31 +215,34 @@ func (r *Registry) servedObjects(cluster string) (out []event.Ref) {
 // followCluster runs a member cluster's source until ctx is done.
 func (r *Registry) followCluster(ctx context.Context, c *Cluster) error {
 	cluster := c.Name
-	if r.pipe != nil { // After a start, serving proxies gets the CPU first. Also, Expect needs the cluster's records.
+	// Wait until the cluster is loaded from the store: serving proxies should get the CPU first after a start, and
+	// Expect below needs the cluster's records.
+	if r.pipe != nil {
 		if err := r.pipe.AwaitCluster(ctx, cluster, 0); err != nil {
 			return err
 		}
 	}
 	files, isDirectory := c.Source.(*directory.Source)
-	if s, ok := c.Source.(*kube.Source); ok && r.cfg.EdgeOf == "" { // An edge replica deletes nothing.
+	// An edge replica deletes no records, so it need not know which objects have disappeared.
+	if s, ok := c.Source.(*kube.Source); ok && r.cfg.EdgeOf == "" {
 		s.Expect(r.servedObjects(cluster))
 	}
-	pruned := !isDirectory // only directory objects get their identities from the group
+	pruned := !isDirectory // only the objects of a directory have stored identities to prune
 	err := runSource(ctx, c.Source, func(events []event.Event, synced bool, marks record.Marks) {
-		c.failure.Store(nil)
-		c.demand.events.Add(uint64(len(events)))
-		if c.deliver != nil {
-			c.deliver(events, synced)
+		c.sourceFailure.Store(nil)
+		c.demand.eventCount.Add(uint64(len(events)))
+		if c.eventSink != nil {
+			c.eventSink(events, synced)
 		} else {
 			r.manager.ObserveMarked(cluster, events, synced, marks)
 		}
 		r.OnEvents()
 		if !isDirectory {
-			r.TouchStatus(recordsOf(cluster, events)) // another client may have changed the status
+			r.TouchStatus(changedRecordKeys(cluster, events)) // another client may have changed the status
 			return
 		}
 		if synced && !pruned && r.proposesIdentities(cluster) && len(c.Source.Problems()) == 0 {
-			pruned = identifier{r}.prune(ctx, cluster, files.Has)
+			pruned = identityAssigner{r}.prune(ctx, cluster, files.Has)
 		}
 	})
 	if ctx.Err() != nil {

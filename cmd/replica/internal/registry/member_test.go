@@ -18,7 +18,7 @@ func TestAFailedSourceIsStartedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		began, runs, told := time.Now(), 0, 0
-		restartUntilDone(ctx, restartDelay, func() error {
+		restartUntilDone(ctx, sourceRestartDelay, func() error {
 			runs++
 			if runs == 3 {
 				stop()
@@ -26,7 +26,7 @@ func TestAFailedSourceIsStartedAgain(t *testing.T) {
 			}
 			return errors.New("too many watches")
 		}, func(error) { told++ })
-		if runs != 3 || told != 2 || time.Since(began) != 2*restartDelay {
+		if runs != 3 || told != 2 || time.Since(began) != 2*sourceRestartDelay {
 			t.Errorf("%d runs, %d failures told, in %v", runs, told, time.Since(began))
 		}
 	})
@@ -44,11 +44,11 @@ func TestCheckNamesEnvoysThatNobodyRuns(t *testing.T) {
 		report("east/web/own", "started-by-hand", true), report("west/web/other", pod, true),
 	}
 	entry := store.Cluster{Name: "east", Scope: scope.Scope{FleetsIn: []string{"shop"}}}
-	got := checkEnvoys(entry, proxies)
+	got := checkUnmanagedEnvoys(entry, proxies)
 	if len(got) != 1 || got[0].OK || !strings.HasPrefix(got[0].Detail, "run for web/left,") {
 		t.Errorf("%+v", got)
 	}
-	if got := checkEnvoys(store.Cluster{Name: "east"}, proxies); len(got) > 0 {
+	if got := checkUnmanagedEnvoys(store.Cluster{Name: "east"}, proxies); len(got) > 0 {
 		t.Errorf("everything is allowed, but the check returns %+v", got)
 	}
 }

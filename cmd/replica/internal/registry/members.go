@@ -27,7 +27,7 @@ type Cluster struct {
 	Source member.Source
 	// Infrastructure is nil if Fleetgate runs nothing in the cluster, because it is a directory or read-only.
 	Infrastructure *provision.Client
-	deliver        func([]event.Event, bool) // see DeliverTo
+	eventSink      func([]event.Event, bool) // see DeliverTo
 	demand         *readDemand
 
 	// registration is the cluster's entry in the store. It is nil if the cluster comes from this replica's
@@ -45,14 +45,14 @@ type Cluster struct {
 	unconnectedPods atomic.Pointer[[]fleet.RunningPod]  // set on the writer by watchUnconnected
 	stuckPods       atomic.Pointer[[]string]            // set on the writer by watchUnconnected
 
-	lastAnswer atomic.Pointer[time.Time] // see Registry.LastAnswer
-	probing    atomic.Bool
+	lastAnsweredProbe atomic.Pointer[time.Time] // see Registry.LastAnswer
+	probeInFlight     atomic.Bool
 
-	failure atomic.Pointer[string] // why the source stopped unexpectedly; nil while it runs
-	warning atomic.Pointer[string] // why a task for the cluster has failed; nil if none has
+	sourceFailure atomic.Pointer[string] // why the source stopped unexpectedly; nil while it runs
+	taskFailure   atomic.Pointer[string] // why a task of the cluster's writer failed; nil if none did
 }
 
-func (r *Registry) newMember(c ClusterConfig) *Cluster {
+func (r *Registry) newCluster(c ClusterConfig) *Cluster {
 	life, leave := context.WithCancel(context.Background())
 	return &Cluster{ClusterConfig: c, registrationChanged: make(chan struct{}, 1), lifetime: life, endLifetime: leave,
 		demand: &readDemand{}}
@@ -60,14 +60,14 @@ func (r *Registry) newMember(c ClusterConfig) *Cluster {
 
 // clusterSet holds the member clusters that this replica reads, both configured and registered.
 type clusterSet struct {
-	mu           sync.Mutex
-	byName       map[string]*Cluster
-	requested    map[string]map[event.Ref]bool // by cluster; see requestObjects
-	clusterAdded chan struct{}                 // closed and replaced when a cluster is added
+	mu               sync.Mutex
+	byName           map[string]*Cluster
+	requestedObjects map[string]map[event.Ref]bool // by cluster; see requestObjects
+	clusterAdded     chan struct{}                 // closed and replaced when a cluster is added
 }
 
 func newClusterSet() *clusterSet {
-	return &clusterSet{byName: map[string]*Cluster{}, requested: map[string]map[event.Ref]bool{},
+	return &clusterSet{byName: map[string]*Cluster{}, requestedObjects: map[string]map[event.Ref]bool{},
 		clusterAdded: make(chan struct{})}
 }
 
@@ -76,8 +76,8 @@ func (m *clusterSet) add(c *Cluster) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.byName[c.Name] = c
-	if s, ok := c.Source.(member.OnDemandSource); ok && m.requested[c.Name] != nil {
-		s.Want(slices.Collect(maps.Keys(m.requested[c.Name])))
+	if s, ok := c.Source.(member.OnDemandSource); ok && m.requestedObjects[c.Name] != nil {
+		s.Want(slices.Collect(maps.Keys(m.requestedObjects[c.Name])))
 	}
 	close(m.clusterAdded)
 	m.clusterAdded = make(chan struct{})
@@ -87,7 +87,7 @@ func (m *clusterSet) add(c *Cluster) {
 func (m *clusterSet) remove(c *Cluster) {
 	m.mu.Lock()
 	delete(m.byName, c.Name)
-	delete(m.requested, c.Name)
+	delete(m.requestedObjects, c.Name)
 	m.mu.Unlock()
 	c.endLifetime()
 	c.tasks.Wait()
@@ -109,19 +109,20 @@ func (m *clusterSet) List() []*Cluster {
 	})
 }
 
-// requestObjects changes which Secrets and ConfigMaps are requested from a cluster. The cluster may be added later,
-// because its shards are in the store before this replica has opened it.
+// requestObjects changes which Secrets and ConfigMaps are requested from a cluster. The request is remembered even if
+// the cluster is not in the set yet, because this replica may be assigned a shard of a cluster before it has opened
+// that cluster.
 func (m *clusterSet) requestObjects(cluster string, added, dropped []event.Ref) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, ref := range dropped {
-		delete(m.requested[cluster], ref)
+		delete(m.requestedObjects[cluster], ref)
 	}
 	for _, ref := range added {
-		if m.requested[cluster] == nil {
-			m.requested[cluster] = map[event.Ref]bool{}
+		if m.requestedObjects[cluster] == nil {
+			m.requestedObjects[cluster] = map[event.Ref]bool{}
 		}
-		m.requested[cluster][ref] = true
+		m.requestedObjects[cluster][ref] = true
 	}
 	if c := m.byName[cluster]; c != nil {
 		if s, ok := c.Source.(member.Requester); ok {
@@ -165,7 +166,7 @@ func (m *clusterSet) Each(ctx context.Context, run func(context.Context, *Cluste
 
 // DeliverTo makes the cluster deliver its events to f instead of the shard manager. It must be called before the
 // cluster's source is started.
-func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.deliver = f }
+func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.eventSink = f }
 
 // ActiveProvisioner returns the cluster's provisioner, or nil unless this replica runs its fleets. c may be nil.
 func (c *Cluster) ActiveProvisioner() *fleet.Provisioner {

@@ -58,11 +58,12 @@ func IsClusterLocal(address string) bool {
 	return (i == 2 || i == 3) && !slices.Contains(labels, "clusterset")
 }
 
-// UsesEdgeReplicas reports whether the Envoys of a cluster use edge replicas, as opposed to a voter or the group.
+// UsesEdgeReplicas reports whether the Envoys of a cluster connect to edge replicas, rather than to members of the
+// group. Cluster.Edge is also set for a cluster's voter, but then has no CA certificate.
 func UsesEdgeReplicas(c store.Cluster) bool { return c.Edge != nil && len(c.Edge.Authority) > 0 }
 
-// maxAuthorityBytes limits the size of a CA certificate.
-const maxAuthorityBytes = 16 << 10
+// maxCACertBytes limits the size of a CA certificate.
+const maxCACertBytes = 16 << 10
 
 // ValidateEdge returns an error if proxies could not use the addresses or the CA certificate that edge replicas
 // advertise.
@@ -71,7 +72,7 @@ func ValidateEdge(e store.Edge) error {
 		return fmt.Errorf("edge replicas cannot be reached: %w: correct their --fleet-xds", err)
 	}
 	block, _ := pem.Decode(e.Authority)
-	if block == nil || len(e.Authority) > maxAuthorityBytes {
+	if block == nil || len(e.Authority) > maxCACertBytes {
 		return errors.New("the CA certificate of edge replicas (--proxy-ca) is not in PEM format")
 	}
 	if _, err := x509.ParseCertificate(block.Bytes); err != nil {

@@ -32,7 +32,7 @@ func (r *Registry) Register(ctx context.Context, q api.RegisterRequest) (api.Clu
 func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, origin string) (answer api.ClusterAnswer,
 	err error) {
 	known, _ := r.Store.Cluster(q.Cluster)
-	next, err := r.registrationOf(q, known, origin)
+	next, err := r.buildRegistration(q, known, origin)
 	if err != nil {
 		return answer, err
 	}
@@ -48,25 +48,25 @@ func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, o
 		return answer, fmt.Errorf("replica %s cannot read %s with these credentials: %w", r.cfg.Pod, access, err)
 	}
 	next.UID = string(uid)
-	if err := r.setAccess(&next, access); err != nil {
+	if err := r.setCredentials(&next, access); err != nil {
 		return answer, err
 	}
 	if !known.Registered() || known.Scope.Equal(next.Scope) || group.IsDryRun(ctx) {
-		return answer, r.storeCluster(ctx, next)
+		return answer, r.commitRegistration(ctx, next)
 	}
 	answer.Notes, err = r.changeScope(ctx, known.Scope, next)
 	return answer, err
 }
 
-// registrationOf returns the registration that a request asks for, without credentials. If a user's request omits a
+// buildRegistration returns the registration that a request asks for, without credentials. If a user's request omits a
 // setting, the current value is kept. A declaration replaces all settings.
-func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, origin string) (next store.Cluster,
+func (r *Registry) buildRegistration(q api.RegisterRequest, known store.Cluster, origin string) (next store.Cluster,
 	err error) {
 	next = known
 	if next.Scope, err = scope.New(q.Scope.Namespaces, q.Scope.FleetsIn, q.Scope.ReadOnly); err != nil {
 		return next, err
 	}
-	if err := r.checkRegistration(q, known, origin); err != nil {
+	if err := r.validateRegistration(q, known, origin); err != nil {
 		return next, err
 	}
 	next.Name, next.Origin, next.XDS, next.Certificates = q.Cluster, origin, q.XDS, q.Certificates
@@ -82,7 +82,8 @@ func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, or
 	if len(q.Addresses) > 0 || !known.Registered() {
 		next.Addresses = q.Addresses
 	}
-	// The home cluster's Envoys use its local replicas, whichever replica is the leader.
+	// The Envoys of the home cluster, where Fleetgate is installed, connect to the replicas in that cluster, even if
+	// the leader runs elsewhere.
 	if c := r.Get(q.Cluster); c != nil && c.InCluster {
 		next.XDS, next.Certificates, next.Addresses, next.Home = c.XDS, c.Certificates, c.Addresses, true
 	}
@@ -94,15 +95,15 @@ func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, or
 	return next, err
 }
 
-// previewRegistration returns the answer to a dry run. If the request names an xDS address, it tests whether a replica
-// answers there.
+// previewRegistration returns the answer to a dry run. If the request sets a new xDS address, it tests whether a
+// replica answers there.
 func (r *Registry) previewRegistration(ctx context.Context, known, next store.Cluster,
-	named bool) (answer api.ClusterAnswer) {
+	requestSetsXDS bool) (answer api.ClusterAnswer) {
 	answer.After.XDS, answer.After.Certificates = r.cfg.GroupAddresses.At(next.XDS, next.Certificates)
 	if known.Registered() {
 		answer.Before.XDS, answer.Before.Certificates = r.cfg.GroupAddresses.At(known.XDS, known.Certificates)
 	}
-	if !named || answer.After.XDS == answer.Before.XDS || !canDial(answer.After.XDS) {
+	if !requestSetsXDS || answer.After.XDS == answer.Before.XDS || !isDialableAcrossClusters(answer.After.XDS) {
 		return answer
 	}
 	if err := r.dialXDS(ctx, answer.After.XDS); err != nil {
@@ -112,24 +113,25 @@ func (r *Registry) previewRegistration(ctx context.Context, known, next store.Cl
 	return answer
 }
 
-// setAccess encrypts credentials and stores them in a cluster's registration.
-func (r *Registry) setAccess(entry *store.Cluster, a kubeclient.Access) (err error) {
+// setCredentials encrypts credentials and stores them in a cluster's registration.
+func (r *Registry) setCredentials(entry *store.Cluster, a kubeclient.Access) (err error) {
 	entry.Server, entry.Issued, entry.Expires = a.Server, 0, 0
 	if from, until := a.Lifetime(); !until.IsZero() {
 		entry.Issued, entry.Expires = from.Unix(), until.Unix()
 	}
-	entry.Access, err = r.sealAccess(entry.Name, a)
+	entry.Access, err = r.encryptCredentials(entry.Name, a)
 	return err
 }
 
-// checkRegistration returns an error if a cluster must not be registered, regardless of its credentials.
-func (r *Registry) checkRegistration(q api.RegisterRequest, known store.Cluster, origin string) error {
+// validateRegistration returns an error if a cluster must not be registered, regardless of its credentials.
+func (r *Registry) validateRegistration(q api.RegisterRequest, known store.Cluster, origin string) error {
 	if wrong := validation.IsDNS1123Subdomain(q.Cluster); len(wrong) > 0 {
 		return fmt.Errorf("%q cannot be the name of a member cluster: %s", q.Cluster, wrong[0])
 	}
 	home := origin == "" && r.ReplicaPodIn(q.Cluster) != ""
 	for id, report := range r.Reports() {
-		// Replicas in other clusters need a registration to read the home cluster.
+		// A configured cluster cannot be registered too. The home cluster is the exception, because replicas in other
+		// clusters can read it only through a registration.
 		if hasConfiguredCluster(report, q.Cluster) && !home {
 			return fmt.Errorf("member cluster %s is in the configuration of replica %s (--cluster): remove it there "+
 				"first, or choose another name", q.Cluster, id)
@@ -155,11 +157,11 @@ func (r *Registry) checkRegistration(q api.RegisterRequest, known store.Cluster,
 	if xds == "" {
 		xds = known.XDS
 	}
-	return r.checkReachable(xds, q.Certificates)
+	return r.validateGroupAddresses(xds, q.Certificates)
 }
 
-// checkReachable returns an error if the Envoys of another cluster cannot reach the group at the given addresses.
-func (r *Registry) checkReachable(xds, certificates string) error {
+// validateGroupAddresses returns an error if the Envoys of another cluster cannot reach the group at the given addresses.
+func (r *Registry) validateGroupAddresses(xds, certificates string) error {
 	xds, certificates = r.cfg.GroupAddresses.At(xds, certificates)
 	for _, address := range []string{xds, certificates} {
 		if err := CheckHostPort(address); err != nil {
@@ -182,8 +184,9 @@ func originName(origin string) string {
 	return origin
 }
 
-// storeCluster commits a cluster's registration. It fails unless next was derived from the current registration.
-func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
+// commitRegistration commits a cluster's registration. It fails if the stored registration has changed since the caller
+// read it, as shown by next.Modified.
+func (r *Registry) commitRegistration(ctx context.Context, next store.Cluster) error {
 	if next.Created == 0 {
 		next.Created = time.Now().Unix()
 	}
@@ -203,7 +206,7 @@ func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 	}
 	now, _ := r.Store.Cluster(next.Name)
 	next.Modified, next.DrainIndex = now.Modified, now.DrainIndex
-	if reflect.DeepEqual(now, next) { // the proposal was sent twice
+	if reflect.DeepEqual(now, next) { // The proposal was sent twice, and the first copy succeeded.
 		return nil
 	}
 	return errors.New(res.Message)
@@ -217,11 +220,11 @@ func (r *Registry) Change(ctx context.Context, cluster string, change func(*stor
 			"configuration of the replicas", cluster)
 	}
 	change(&entry)
-	return r.storeCluster(ctx, entry)
+	return r.commitRegistration(ctx, entry)
 }
 
-// directoryUIDPrefix starts the UID that a directory cluster gets when it is first paused. Only a cluster with a UID
-// can be paused.
+// directoryUIDPrefix is the prefix of the made-up UID that a directory of manifests gets when it is first paused. A
+// directory has no UID of its own, but only a cluster with a UID can be paused.
 const directoryUIDPrefix = "directory "
 
 // Pause pauses or resumes a member cluster. It works for both registered and configured clusters.
@@ -235,13 +238,14 @@ func (r *Registry) Pause(ctx context.Context, cluster string, on bool) error {
 	case on && !entry.Registered() && r.Store.Level() < format.PausingConfigured:
 		return fmt.Errorf("replicas of an earlier release would not pause %s, which is in their configuration: run "+
 			"fleetgate upgrade finish first", cluster)
-	case entry.UID == "" && (c == nil || len(c.Dirs) == 0): // A drain can store a cluster without its UID.
+	case entry.UID == "" && (c == nil || len(c.Dirs) == 0):
+		// Drain may have stored an entry for a cluster whose UID is not known yet.
 		return fmt.Errorf("member cluster %s has never been read: see fleetgate cluster check %[1]s", cluster)
 	case entry.UID == "":
 		entry.Name, entry.UID = cluster, directoryUIDPrefix+cluster
 	}
 	entry.Paused = on
-	return r.storeCluster(ctx, entry)
+	return r.commitRegistration(ctx, entry)
 }
 
 // RenewToken uses a registered cluster's current token to request a new token, and stores the new token.
@@ -274,18 +278,20 @@ func (r *Registry) RenewToken(ctx context.Context, cluster string) error {
 	if _, err := kubeclient.Identify(ctx, access.Config(r.cfg.Pod)); err != nil {
 		return fmt.Errorf("the new token of member cluster %s does not work: %w", cluster, err)
 	}
-	if err := r.setAccess(&entry, access); err != nil {
+	if err := r.setCredentials(&entry, access); err != nil {
 		return err
 	}
-	return r.storeCluster(ctx, entry)
+	return r.commitRegistration(ctx, entry)
 }
 
-// renewRetryDelay is the delay after a failed renewal. At least half of the token's lifetime remains for retries.
+// renewRetryDelay is the delay after a failed renewal of a token. Renewal starts while at least half of the token's
+// lifetime remains, which leaves time for retries.
 const renewRetryDelay = time.Minute
 
-// renewalDue returns when a token should be renewed: an hour after it was issued, or after half of its lifetime if that
-// is sooner. Renewing early leaves almost the whole lifetime if the control plane goes down.
-func renewalDue(entry store.Cluster) time.Time {
+// tokenRenewalTime returns when a token should be renewed: an hour after it was issued, or after half of its lifetime
+// if that is sooner. With such early renewals, the stored token has almost its whole lifetime left whenever the control
+// plane goes down.
+func tokenRenewalTime(entry store.Cluster) time.Time {
 	life := time.Duration(entry.Expires-entry.Issued) * time.Second
 	return time.Unix(entry.Issued, 0).Add(min(time.Hour, life/2))
 }
@@ -298,14 +304,14 @@ func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 		var due <-chan time.Time // nil if the token does not expire or cannot be renewed
 		if access, err := UnsealAccess(r.Key, entry); err == nil && entry.Expires > 0 && entry.Origin == "" {
 			if _, account := access.Account(); account != "" {
-				due = time.After(max(least, time.Until(renewalDue(entry))))
+				due = time.After(max(least, time.Until(tokenRenewalTime(entry))))
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.registrationChanged:
-			c.warning.Store(nil)
+			c.taskFailure.Store(nil)
 			continue
 		case <-due:
 		}
@@ -313,16 +319,16 @@ func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 		if err := r.RenewToken(ctx, c.Name); err == nil {
 			r.Log.Info("renewed the token of a member cluster", "cluster", c.Name)
 		} else if ctx.Err() == nil {
-			c.warning.Store(new(fmt.Sprintf("its token cannot be renewed, and expires at %s: %v",
+			c.taskFailure.Store(new(fmt.Sprintf("its token cannot be renewed, and expires at %s: %v",
 				time.Unix(entry.Expires, 0).UTC().Format(time.RFC3339), err)))
 			r.Log.Warn("renewing the token of a member cluster failed, retrying", "cluster", c.Name, "err", err)
 		}
 	}
 }
 
-// openClients returns a member cluster with new API clients, for use by a single task. It returns an error if a
+// openWithNewClients returns a member cluster with new API clients, for use by a single task. It returns an error if a
 // different cluster answers at the registered address.
-func (r *Registry) openClients(ctx context.Context, entry store.Cluster) (*Cluster, error) {
+func (r *Registry) openWithNewClients(ctx context.Context, entry store.Cluster) (*Cluster, error) {
 	access, err := UnsealAccess(r.Key, entry)
 	if err != nil {
 		return nil, err
@@ -334,7 +340,7 @@ func (r *Registry) openClients(ctx context.Context, entry store.Cluster) (*Clust
 	if err != nil {
 		return nil, err
 	}
-	c := r.newRegistered(entry)
-	return c, r.connect(c, kubeclient.Cluster{UID: uid,
+	c := r.newRegisteredCluster(entry)
+	return c, r.createClients(c, kubeclient.Cluster{UID: uid,
 		Connect: kubeclient.Registered(func() (kubeclient.Access, error) { return access, nil })})
 }

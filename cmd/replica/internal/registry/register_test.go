@@ -14,7 +14,7 @@ func TestTokensAreRenewedAtLeastHourly(t *testing.T) {
 	issued := time.Unix(1e9, 0)
 	for life, want := range map[time.Duration]time.Duration{7 * 24 * time.Hour: time.Hour, 24 * time.Hour: time.Hour,
 		time.Hour: 30 * time.Minute} {
-		due := renewalDue(store.Cluster{Issued: issued.Unix(), Expires: issued.Add(life).Unix()})
+		due := tokenRenewalTime(store.Cluster{Issued: issued.Unix(), Expires: issued.Add(life).Unix()})
 		if got := due.Sub(issued); got != want {
 			t.Errorf("a token for %v is renewed after %v, want %v", life, got, want)
 		}
@@ -25,7 +25,7 @@ func TestTokensAreRenewedAtLeastHourly(t *testing.T) {
 // cannot store the settings of a voter. Its address, which they know, is still accepted.
 func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
 	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, clusterSet: newClusterSet()}
-	r.add(r.newMember(ClusterConfig{Name: "home"}))
+	r.add(r.newCluster(ClusterConfig{Name: "home"}))
 	keep := func(w api.Workload) error {
 		return r.StoreWorkload(t.Context(), store.Cluster{}, w,
 			func(c *store.Cluster) *[]byte { return &c.VoterWorkload })

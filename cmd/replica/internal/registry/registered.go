@@ -23,7 +23,7 @@ import (
 func (r *Registry) FollowRegistrations(ctx context.Context) error {
 	events, cancel := r.Store.Subscribe()
 	defer cancel()
-	r.syncRegistered()
+	r.syncRegisteredClusters()
 	for {
 		select {
 		case <-ctx.Done():
@@ -33,15 +33,15 @@ func (r *Registry) FollowRegistrations(ctx context.Context) error {
 				return nil
 			}
 			if e.ClustersMoved {
-				r.syncRegistered()
+				r.syncRegisteredClusters()
 			}
 		}
 	}
 }
 
-// syncRegistered reconciles the registered member clusters of this replica with the store. A cluster that is being
+// syncRegisteredClusters reconciles the registered member clusters of this replica with the store. A cluster that is being
 // removed is no longer read.
-func (r *Registry) syncRegistered() {
+func (r *Registry) syncRegisteredClusters() {
 	r.registrationMu.Lock()
 	defer r.registrationMu.Unlock()
 	registered := map[string]store.Cluster{}
@@ -62,17 +62,17 @@ func (r *Registry) syncRegistered() {
 	for _, entry := range registered {
 		c := r.Get(entry.Name)
 		if c == nil {
-			r.openRegistration(entry)
+			r.openRegisteredCluster(entry)
 		} else if old := c.registration.Load(); old != nil && old.Modified != entry.Modified {
 			r.applyRegistration(c, entry)
 		}
 	}
 }
 
-func (r *Registry) openRegistration(entry store.Cluster) {
-	c := r.newRegistered(entry)
+func (r *Registry) openRegisteredCluster(entry store.Cluster) {
+	c := r.newRegisteredCluster(entry)
 	c.registration.Store(&entry)
-	if err := r.connect(c, r.connectionOf(entry)); err != nil {
+	if err := r.createClients(c, r.connectionOf(entry)); err != nil {
 		r.Log.Error("cannot open a member cluster", "cluster", entry.Name, "err", err)
 		return
 	}
@@ -96,15 +96,15 @@ func (r *Registry) applyRegistration(c *Cluster, entry store.Cluster) {
 	config := r.ConfigOf(entry)
 	rescoped := !config.Scope.Equal(c.Scope)
 	if rescoped || config.XDS != c.XDS || config.Certificates != c.Certificates ||
-		!bytes.Equal(authorityOf(entry), c.edgeCA) || !slices.Equal(config.Addresses, c.Addresses) {
-		next := r.newRegistered(entry)
+		!bytes.Equal(edgeCAOf(entry), c.edgeCA) || !slices.Equal(config.Addresses, c.Addresses) {
+		next := r.newRegisteredCluster(entry)
 		next.Source, next.Infrastructure, next.registrationChanged = c.Source, c.Infrastructure, c.registrationChanged
 		next.demand = c.demand
 		next.registration.Store(&entry)
 		r.clusterSet.remove(c)
 		if rescoped {
 			next.Infrastructure = nil
-			if err := r.connect(next, r.connectionOf(entry)); err != nil {
+			if err := r.createClients(next, r.connectionOf(entry)); err != nil {
 				r.Log.Error("Fleetgate cannot run Envoys in a member cluster", "cluster", entry.Name, "err", err)
 			}
 		}
@@ -125,14 +125,14 @@ func (r *Registry) ConfigOf(entry store.Cluster) ClusterConfig {
 	return c
 }
 
-// newRegistered returns a Cluster for a registration. The Cluster has no source yet.
-func (r *Registry) newRegistered(entry store.Cluster) *Cluster {
-	c := r.newMember(r.ConfigOf(entry))
-	c.edgeCA = authorityOf(entry)
+// newRegisteredCluster returns a Cluster for a registration. The Cluster has no source yet.
+func (r *Registry) newRegisteredCluster(entry store.Cluster) *Cluster {
+	c := r.newCluster(r.ConfigOf(entry))
+	c.edgeCA = edgeCAOf(entry)
 	return c
 }
 
-func authorityOf(entry store.Cluster) []byte {
+func edgeCAOf(entry store.Cluster) []byte {
 	if entry.Edge == nil {
 		return nil
 	}
@@ -142,7 +142,7 @@ func authorityOf(entry store.Cluster) []byte {
 // AccessContext returns the additional authenticated data that binds encrypted credentials to their cluster.
 func AccessContext(cluster string) []byte { return []byte("access to member cluster " + cluster) }
 
-func (r *Registry) sealAccess(cluster string, a kubeclient.Access) ([]byte, error) {
+func (r *Registry) encryptCredentials(cluster string, a kubeclient.Access) ([]byte, error) {
 	plain, err := json.Marshal(a)
 	if err != nil {
 		return nil, fmt.Errorf("encoding the credentials of member cluster %s: %w", cluster, err)
@@ -163,9 +163,9 @@ func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err 
 	return a, nil
 }
 
-// recordIdentity stores the UID of a configured member cluster, so that a different cluster at the same address is not
+// recordClusterUID stores the UID of a configured member cluster, so that a different cluster at the same address is not
 // mistaken for it, even after a restart. It runs on the cluster's writer.
-func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
+func (r *Registry) recordClusterUID(ctx context.Context, c *Cluster) {
 	src, ok := c.Source.(*kube.Source)
 	if !ok || c.registration.Load() != nil {
 		return
@@ -174,18 +174,20 @@ func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
 	if err != nil {
 		return
 	}
-	c.warning.Store(nil)
+	c.taskFailure.Store(nil)
 	next, _ := r.Store.Cluster(c.Name) // The entry exists if the cluster was drained before it was first read.
 	if next.UID == string(uid) {
 		return
 	}
 	next.Name, next.UID = c.Name, string(uid)
-	err = r.storeCluster(ctx, next)
+	err = r.commitRegistration(ctx, next)
 	for ctx.Err() == nil && (errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached)) {
-		err = r.storeCluster(ctx, next) // A writer keeps its role across elections. Each attempt waits for a leader.
+		// This replica stays the writer during an election, so retry. No pause is needed, because each attempt waits
+		// for a leader.
+		err = r.commitRegistration(ctx, next)
 	}
 	if err != nil && ctx.Err() == nil {
-		c.warning.Store(new(fmt.Sprintf("%v. Give each cluster one name only", err)))
+		c.taskFailure.Store(new(fmt.Sprintf("%v. Give each cluster one name only", err)))
 		r.Log.Warn("cannot record the identity of a member cluster", "cluster", c.Name, "err", err)
 	}
 }

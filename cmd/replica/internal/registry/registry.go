@@ -38,7 +38,7 @@ type Parts struct {
 	Reports func() map[string]shard.Report
 	// OnEvents is called after a cluster has delivered events.
 	OnEvents func()
-	// TouchStatus is called with objects whose status another client may have changed.
+	// TouchStatus schedules a check of the given objects' statuses, which another client may have changed.
 	TouchStatus func([]record.Key)
 }
 
@@ -55,7 +55,8 @@ type Registry struct {
 
 	// Needed returns a function that reports whether this replica must read a cluster now. The caller of Join sets it.
 	Needed func() func(cluster string) bool
-	// Relay and Writes are also set by the caller of Join. Writes reports whether this replica is a cluster's writer.
+	// The caller of Join also sets Relay and Writes. Writes reports whether this replica is a cluster's writer: the one
+	// replica that writes statuses and other objects to that cluster.
 	Relay  *relay.Relay
 	Writes func(cluster string) bool
 
@@ -67,10 +68,10 @@ type Registry struct {
 // cluster.
 func Open(cfg Config, parts Parts) (*Registry, error) {
 	r := &Registry{cfg: cfg, Parts: parts, clusterSet: newClusterSet()}
-	if err := r.openSources(); err != nil {
+	if err := r.openConfiguredClusters(); err != nil {
 		return nil, err
 	}
-	r.syncRegistered()
+	r.syncRegisteredClusters()
 	return r, nil
 }
 
@@ -78,7 +79,7 @@ func Open(cfg Config, parts Parts) (*Registry, error) {
 // start. The clusters deliver their events to manager.
 func (r *Registry) Join(g *group.Group, manager *shard.Manager, pipe *serving.Pipeline) {
 	r.group, r.manager, r.pipe = g, manager, pipe
-	g.Handle(fileCall, r.handleFileCall)
+	g.Handle(hasClusterFileCall, r.handleHasClusterFile)
 }
 
 // RunLeaderTasks runs the leader's tasks for member clusters until ctx is done.
@@ -91,14 +92,14 @@ func (r *Registry) RunLeaderTasks(ctx context.Context) {
 	wg.Wait()
 }
 
-// Write runs the writer's tasks for member clusters until ctx is done. The while argument is writers.Local.While, which
-// runs a task as long as this replica is a cluster's writer.
-func (r *Registry) Write(ctx context.Context, while func(context.Context, string, func(context.Context))) {
+// Write runs, until ctx is done, the tasks that this replica has for each member cluster that it is the writer of. The
+// last argument is writers.Local.While, which runs a task as long as this replica is a cluster's writer.
+func (r *Registry) Write(ctx context.Context, runWhileWriter func(context.Context, string, func(context.Context))) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { contain.Keep(ctx, r.Log, "watching unconnected clusters", r.watchUnconnected) })
+	wg.Go(func() { contain.Keep(ctx, r.Log, "watching unconnected clusters", r.watchUnconnectedPods) })
 	r.Each(ctx, func(ctx context.Context, c *Cluster) {
-		while(ctx, c.Name, func(ctx context.Context) { r.recordIdentity(ctx, c) })
+		runWhileWriter(ctx, c.Name, func(ctx context.Context) { r.recordClusterUID(ctx, c) })
 	})
 }
 

@@ -15,37 +15,38 @@ import (
 
 // The leader forwards these calls to a cluster's writer, because the leader itself may not be reading the cluster.
 const (
-	noticeCall      call.Call[noticeRequest, call.Empty] = "cluster-notice"
-	connectionsCall call.Call[string, []api.CheckPoint]  = "cluster-connections"
-	probeCall       call.Call[string, bool]              = "cluster-answers"
-	// registrationsCall returns once the called replica has applied all registrations up to an index.
-	registrationsCall call.Call[uint64, call.Empty] = "cluster-registrations"
+	emitEventCall        call.Call[emitEventRequest, call.Empty] = "cluster-notice"
+	checkConnectionsCall call.Call[string, []api.CheckPoint]     = "cluster-connections"
+	probeCall            call.Call[string, bool]                 = "cluster-answers"
+	// awaitRegistrationsCall returns once the called replica has applied all registrations up to an index.
+	awaitRegistrationsCall call.Call[uint64, call.Empty] = "cluster-registrations"
 )
 
-// relayTimeout is longer than the time that the leader needs to replace an unresponsive writer.
+// relayTimeout limits a call to a cluster's writer. It is longer than the time that the leader needs to replace an
+// unresponsive writer, so a writer that misses it has lost its role.
 const relayTimeout = 5 * time.Second
 
-type noticeRequest struct {
+type emitEventRequest struct {
 	Cluster string
 	Notice  member.Notice
 }
 
 // Handle registers the handlers for the calls that the leader forwards.
 func (r *Registry) Handle(m call.Mux) {
-	noticeCall.Handle(m, func(_ context.Context, q noticeRequest) (call.Empty, error) {
+	emitEventCall.Handle(m, func(_ context.Context, q emitEventRequest) (call.Empty, error) {
 		r.notifyLocally(q.Cluster, q.Notice)
 		return call.Empty{}, nil
 	})
-	connectionsCall.Handle(m, func(ctx context.Context, cluster string) ([]api.CheckPoint, error) {
-		return r.checkConnections(ctx, cluster), nil
+	checkConnectionsCall.Handle(m, func(ctx context.Context, cluster string) ([]api.CheckPoint, error) {
+		return r.checkEnvoyConnections(ctx, cluster), nil
 	})
 	probeCall.Handle(m, func(ctx context.Context, cluster string) (bool, error) {
 		asked := time.Now()
 		return !r.Heard(ctx, cluster).Before(asked), nil
 	})
-	registrationsCall.Handle(m, func(ctx context.Context, index uint64) (call.Empty, error) {
+	awaitRegistrationsCall.Handle(m, func(ctx context.Context, index uint64) (call.Empty, error) {
 		err := r.Store.WaitApplied(ctx, index)
-		r.syncRegistered()
+		r.syncRegisteredClusters()
 		return call.Empty{}, err
 	})
 }
@@ -59,7 +60,7 @@ func (r *Registry) Notify(cluster string, n member.Notice) {
 	go contain.Do(r.Log, "passing an event on", func() {
 		ctx, cancel := context.WithTimeout(context.Background(), relayTimeout)
 		defer cancel()
-		if _, err := relay.Ask(ctx, r.Relay, noticeCall, cluster, noticeRequest{cluster, n}); err != nil {
+		if _, err := relay.Ask(ctx, r.Relay, emitEventCall, cluster, emitEventRequest{cluster, n}); err != nil {
 			r.Log.Warn("an event was not sent", "cluster", cluster, "reason", n.Reason, "err", err)
 		}
 	})
@@ -74,9 +75,9 @@ func (r *Registry) notifyLocally(cluster string, n member.Notice) {
 // checkConnectionsOnWriter asks a cluster's writer to check the cluster's Envoys, because only the writer knows their
 // pods.
 func (r *Registry) checkConnectionsOnWriter(ctx context.Context, cluster string) []api.CheckPoint {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout+dialTimeout+relayTimeout)
+	ctx, cancel := context.WithTimeout(ctx, envoyConnectTimeout+dialTimeout+relayTimeout)
 	defer cancel()
-	points, err := relay.Ask(ctx, r.Relay, connectionsCall, cluster, cluster)
+	points, err := relay.Ask(ctx, r.Relay, checkConnectionsCall, cluster, cluster)
 	if err != nil {
 		return []api.CheckPoint{{What: "Envoy connections", Detail: err.Error(), Remedy: "try again"}}
 	}
@@ -90,34 +91,34 @@ func (r *Registry) LastAnswer(cluster string) time.Time {
 	if c == nil {
 		return time.Time{}
 	}
-	if c.probing.CompareAndSwap(false, true) {
+	if c.probeInFlight.CompareAndSwap(false, true) {
 		go contain.Do(r.Log, "asking whether a member cluster answers", func() {
-			defer c.probing.Store(false)
+			defer c.probeInFlight.Store(false)
 			ctx, cancel := context.WithTimeout(context.Background(), relayTimeout)
 			defer cancel()
 			asked := time.Now()
 			if answers, err := relay.Ask(ctx, r.Relay, probeCall, cluster, cluster); err == nil && answers {
-				c.lastAnswer.Store(&asked)
+				c.lastAnsweredProbe.Store(&asked)
 			}
 		})
 	}
-	if at := c.lastAnswer.Load(); at != nil {
+	if at := c.lastAnsweredProbe.Load(); at != nil {
 		return *at
 	}
 	return time.Time{}
 }
 
-// awaitWriterSync waits until this replica and the given writer have applied the committed registrations. After that,
-// the writer cannot overwrite the leader's final writes. If the writer does not answer in time, it has been replaced
-// and can no longer write.
+// awaitWriterSync waits until this replica and the given writer have applied the committed registrations. From then on
+// the writer no longer touches the objects that those registrations exclude, so it cannot overwrite the final statuses
+// that the leader writes. If the writer does not answer in time, it has been replaced and can no longer write.
 func (r *Registry) awaitWriterSync(ctx context.Context, writer string) {
-	r.syncRegistered()
+	r.syncRegisteredClusters()
 	if writer == r.Relay.Self {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
-	if _, err := registrationsCall.Ask(ctx, r.Relay.Group, writer, r.Store.Applied()); err != nil {
+	if _, err := awaitRegistrationsCall.Ask(ctx, r.Relay.Group, writer, r.Store.Applied()); err != nil {
 		r.Log.Debug("a writer has not confirmed a registration", "replica", writer, "err", err)
 	}
 }

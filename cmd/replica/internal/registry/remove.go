@@ -19,7 +19,7 @@ import (
 // Remove removes a member cluster at the request of a user, unless an object or a file declares the cluster. It returns
 // a note for each part of the clean-up that failed.
 func (r *Registry) Remove(ctx context.Context, cluster string) (notes []string, err error) {
-	if entry, _ := r.Store.Cluster(cluster); r.declarations.has(entry.Origin) {
+	if entry, _ := r.Store.Cluster(cluster); r.declarations.hasOrigin(entry.Origin) {
 		return nil, fmt.Errorf("member cluster %s is registered by %s: delete that, or its label", cluster,
 			entry.Origin)
 	}
@@ -29,9 +29,9 @@ func (r *Registry) Remove(ctx context.Context, cluster string) (notes []string, 
 // removeBatchSize is the maximum number of records that one log entry removes.
 const removeBatchSize = 1000
 
-// removalBlocker returns the reason why a member cluster must not be removed now, or "" if there is none. If some
-// replicas still have the cluster in their configuration, a rollout is in progress. A replica that has not reported may
-// still have the cluster configured.
+// removalBlocker returns the reason why a configured member cluster must not be removed now, or "" if there is none.
+// The cluster must be gone from the configuration of every replica; until then, the new configuration is still being
+// rolled out. A replica that has sent no report blocks the removal too, because its configuration is unknown.
 func removalBlocker(cluster string, members []string, known map[string]shard.Report) string {
 	for _, id := range members {
 		report, heard := known[id]
@@ -86,7 +86,7 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 	r.Log.Warn("removing a member cluster: its Gateways are no longer served", "cluster", cluster)
 	if entry.Registered() {
 		r.awaitWriterSync(ctx, writer) // From here on, no replica provisions fleets in the cluster.
-		notes = r.cleanUp(ctx, entry)
+		notes = r.cleanUpCluster(ctx, entry)
 	}
 	for {
 		res, err := r.group.Propose(ctx, store.Command{RemoveCluster: &store.RemoveClusterCommand{Cluster: cluster,
@@ -103,11 +103,11 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 // cleanUpTimeout bounds how long a removal waits for the API server of the cluster.
 const cleanUpTimeout = 20 * time.Second
 
-// cleanUp writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers. It uses the cluster's
+// cleanUpCluster writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers. It uses the cluster's
 // registered credentials.
-func (r *Registry) cleanUp(ctx context.Context, entry store.Cluster) (notes []string) {
-	note := r.cleanUpReporter(&notes, entry.Name)
-	c, err := r.openClients(ctx, entry)
+func (r *Registry) cleanUpCluster(ctx context.Context, entry store.Cluster) (notes []string) {
+	note := r.cleanUpErrorReporter(&notes, entry.Name)
+	c, err := r.openWithNewClients(ctx, entry)
 	if err != nil {
 		note("its Envoys, finalizers and statuses remain in the cluster; to clean up, add it again once it answers, "+
 			"and remove it", err)

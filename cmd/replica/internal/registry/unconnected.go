@@ -17,20 +17,20 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// An Envoy that cannot reach the replicas never becomes ready, so it affects no status. While older pods keep serving,
-// only the new Envoy's pod shows that something is wrong.
+// An Envoy that cannot reach the replicas never becomes ready, and the Gateway's status does not show that while older
+// pods keep serving. This file finds such Envoys by comparing the running pods with the connected proxies.
 
-// connectTimeout is how long a pod may run before it is expected to be connected.
-const connectTimeout = 15 * time.Second
+// envoyConnectTimeout is how long a pod may run before it is expected to be connected.
+const envoyConnectTimeout = 15 * time.Second
 
-// findUnconnected returns the pods that should be connected by now, but that no replica has reported as a proxy.
-func findUnconnected(pods []fleet.RunningPod, proxies []xds.Report, now time.Time) (out []fleet.RunningPod) {
+// findUnconnectedPods returns the pods that should be connected by now, but that no replica has reported as a proxy.
+func findUnconnectedPods(pods []fleet.RunningPod, proxies []xds.Report, now time.Time) (out []fleet.RunningPod) {
 	known := make(map[string]bool, len(proxies))
 	for _, p := range proxies {
 		known[p.Proxy] = true
 	}
 	for _, p := range pods {
-		if !known[p.UID] && now.Sub(p.Since) > connectTimeout {
+		if !known[p.UID] && now.Sub(p.Since) > envoyConnectTimeout {
 			out = append(out, p)
 		}
 	}
@@ -45,14 +45,14 @@ func (c *Cluster) runningPods() []fleet.RunningPod {
 	return nil
 }
 
-// watchUnconnected looks for Envoys that have not started or connected, in the clusters whose fleets this replica runs.
+// watchUnconnectedPods looks for Envoys that have not started or connected, in the clusters whose fleets this replica runs.
 // It runs until ctx is done.
-func (r *Registry) watchUnconnected(ctx context.Context) {
-	loop.Every(ctx, connectTimeout/3, func() {
+func (r *Registry) watchUnconnectedPods(ctx context.Context) {
+	loop.Every(ctx, envoyConnectTimeout/3, func() {
 		proxies := sync.OnceValue(r.Acks.All)
 		for _, c := range r.List() {
 			if p := c.Provisioner.Load(); p != nil {
-				c.unconnectedPods.Store(new(findUnconnected(p.RunningPods(), proxies(), time.Now())))
+				c.unconnectedPods.Store(new(findUnconnectedPods(p.RunningPods(), proxies(), time.Now())))
 				c.stuckPods.Store(new(p.StuckPods()))
 			} else {
 				c.unconnectedPods.Store(nil)
@@ -72,7 +72,7 @@ func (r *Registry) UnconnectedProblems() (out []shard.Problem) {
 		if found == nil || len(*found) == 0 {
 			continue
 		}
-		if pods := findUnconnected(*found, r.Acks.All(), time.Now()); len(pods) > 0 { // Some may have connected since.
+		if pods := findUnconnectedPods(*found, r.Acks.All(), time.Now()); len(pods) > 0 { // Some may have connected since.
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name,
 				Message: describeUnconnected(pods) + ": see fleetgate cluster check " + c.Name})
 		}
@@ -88,10 +88,10 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 	return fmt.Sprintf("%d Envoys run, but have not connected, such as the one in %s", len(pods), first)
 }
 
-// awaitReconnects returns the reports of all proxies. It first waits up to connectTimeout for running pods that have
+// awaitReconnects returns the reports of all proxies. It first waits up to envoyConnectTimeout for running pods that have
 // lost their connection, because an Envoy needs a few seconds to find another replica after its replica restarts.
 func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	ctx, cancel := context.WithTimeout(ctx, envoyConnectTimeout)
 	defer cancel()
 	for {
 		all, lost := reports(), map[string]bool{}
@@ -107,9 +107,9 @@ func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, report
 	}
 }
 
-// checkConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected, or
+// checkEnvoyConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected, or
 // if no Envoy is connected, it dials the xDS address that the Envoys use.
-func (r *Registry) checkConnections(ctx context.Context, cluster string) []api.CheckPoint {
+func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []api.CheckPoint {
 	c := r.Get(cluster)
 	if c == nil {
 		return nil
@@ -119,7 +119,7 @@ func (r *Registry) checkConnections(ctx context.Context, cluster string) []api.C
 		return of != cluster || !p.Connected
 	})
 	p := api.CheckPoint{What: "Envoy connections", OK: true, Detail: fmt.Sprintf("%d are connected", len(proxies))}
-	pods, dials := findUnconnected(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly && canDial(c.XDS)
+	pods, dials := findUnconnectedPods(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly && isDialableAcrossClusters(c.XDS)
 	switch {
 	case len(pods) > 0:
 		p.OK, p.Detail = false, p.Detail+"; "+describeUnconnected(pods)
@@ -147,8 +147,9 @@ func (r *Registry) checkConnections(ctx context.Context, cluster string) []api.C
 	return []api.CheckPoint{p}
 }
 
-// canDial reports whether a replica can test an address, because the address resolves the same way in every cluster.
-func canDial(address string) bool { return address != "" && !IsClusterLocal(address) }
+// isDialableAcrossClusters reports whether dialing an address from a replica shows anything about the Envoys of another
+// cluster. That requires an address that resolves the same way in every cluster.
+func isDialableAcrossClusters(address string) bool { return address != "" && !IsClusterLocal(address) }
 
 // dialTimeout bounds how long dialXDS tries to connect.
 const dialTimeout = 5 * time.Second

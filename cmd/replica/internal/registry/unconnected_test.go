@@ -19,7 +19,7 @@ func TestCheckWaitsForEnvoysThatReconnect(t *testing.T) {
 	}{
 		"a connected Envoy":            {"pod", 0, 0, true},
 		"an Envoy that reconnects":     {"pod", 4 * time.Second, 4 * time.Second, true},
-		"an Envoy that stays away":     {"pod", time.Hour, connectTimeout, false},
+		"an Envoy that stays away":     {"pod", time.Hour, envoyConnectTimeout, false},
 		"an Envoy whose pod has ended": {"other", time.Hour, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// MergeWorkload decodes the stored settings, and overrides them with the fields that are set in change. change may be
-// nil.
+// MergeWorkload decodes the stored workload settings of a cluster's edge replicas or voter, and overrides them with the
+// fields that are set in change. change may be nil.
 func MergeWorkload(stored []byte, change *api.Workload) (w api.Workload, err error) {
 	if len(stored) > 0 {
 		if err := json.Unmarshal(stored, &w); err != nil {
@@ -50,7 +50,8 @@ func (r *Registry) StoreWorkload(ctx context.Context, entry store.Cluster, w api
 		return err
 	case r.Store.Level() >= format.KeepingWorkloads:
 		return r.Change(ctx, entry.Name, func(c *store.Cluster) { *field(c) = next })
-	case WorkloadOf(w).IsZero(): // Only the address is set. At this format level, the user must repeat it each time.
+	case WorkloadOf(w).IsZero():
+		// Only the address is set. It cannot be stored at this format level, so the user must give it again each time.
 		return nil
 	}
 	return errors.New("these settings cannot be stored while replicas of an earlier release may return: run " +

@@ -15,8 +15,8 @@ import (
 // A Body refers to a request body that is too large to send in one call. The receiving replica fetches it in chunks.
 type Body struct{ Replica, ID string }
 
-// chunkCall returns the next chunk of a Body. An empty chunk marks the end.
-const chunkCall call.Call[chunkRequest, []byte] = "relayed-body"
+// readChunkCall returns the next chunk of a Body. An empty chunk marks the end.
+const readChunkCall call.Call[chunkRequest, []byte] = "relayed-body"
 
 const chunkSize = 1 << 20
 
@@ -28,14 +28,14 @@ type chunkRequest struct {
 // sharedBody is the state of a Body on the replica that holds its content.
 type sharedBody struct {
 	mu     sync.Mutex
-	reader io.Reader // from is nil once the request has ended.
+	reader io.Reader // reader is nil once the request has ended.
 	offset int64
 }
 
 var errRequestEnded = errors.New("the request has ended, or a part of its body was lost")
 
 // Handle registers the handler that serves chunks to OpenBody on other replicas.
-func (r *Relay) Handle(m call.Mux) { chunkCall.Handle(m, r.readChunk) }
+func (r *Relay) Handle(m call.Mux) { readChunkCall.Handle(m, r.readChunk) }
 
 // ShareBody lets other replicas read a request body until end is called.
 func (r *Relay) ShareBody(from io.Reader) (_ Body, end func()) {
@@ -68,7 +68,7 @@ func (r *Relay) readChunk(_ context.Context, q chunkRequest) ([]byte, error) {
 // OpenBody returns a reader that fetches the content of b from the replica that holds it.
 func (r *Relay) OpenBody(ctx context.Context, b Body) io.Reader {
 	return &remoteBody{fetch: func(offset int64) ([]byte, error) {
-		return chunkCall.Ask(ctx, r.Group, b.Replica, chunkRequest{b.ID, offset})
+		return readChunkCall.Ask(ctx, r.Group, b.Replica, chunkRequest{b.ID, offset})
 	}}
 }
 

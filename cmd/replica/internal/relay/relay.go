@@ -19,8 +19,8 @@ import (
 type Relay struct {
 	Self  string // Self is the ID of this replica.
 	Group call.Caller
-	// Reader returns the ID of the replica that answers for a cluster, which may be this replica. On the leader, it
-	// returns the cluster's writer.
+	// Reader returns the ID of a replica that reads a cluster, to which calls about that cluster are sent. It may be
+	// this replica. On the leader, it is the cluster's writer: the one replica that also writes to the cluster.
 	Reader func(cluster string) string
 	// WritersChanged returns a channel that is closed when the leader assigns different writers.
 	WritersChanged func() <-chan struct{}
@@ -72,15 +72,15 @@ func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters
 		})
 		asking.Go(func() {
 			defer cancel()
-			contain.Do(nil, "following a reader", func() { r.awaitReplacement(ctx, reader, own) })
+			contain.Do(nil, "following a reader", func() { r.awaitReaderReplaced(ctx, reader, own) })
 		})
 	}
 	asking.Wait()
 	return out
 }
 
-// awaitReplacement waits until reader no longer reads any of the clusters, or until ctx is done.
-func (r *Relay) awaitReplacement(ctx context.Context, reader string, clusters []string) {
+// awaitReaderReplaced waits until reader no longer reads any of the clusters, or until ctx is done.
+func (r *Relay) awaitReaderReplaced(ctx context.Context, reader string, clusters []string) {
 	keeps := func(cluster string) bool { return r.Reader(cluster) == reader }
 	for renamed := r.WritersChanged(); slices.ContainsFunc(clusters, keeps); {
 		select {

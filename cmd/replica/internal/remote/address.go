@@ -24,11 +24,11 @@ type Address struct {
 	Log   *slog.Logger
 }
 
-// addressInterval is how often a replica checks whether its address has changed.
-const addressInterval = 5 * time.Second
+// addressCheckInterval is how often a replica checks whether its address has changed.
+const addressCheckInterval = 5 * time.Second
 
-// Locate finds the address and writes it to File when a pod starts. It reports whether it succeeded. Only a voter
-// retries until it succeeds. Other replicas use a cluster-local address until Follow finds an external address.
+// Locate is called when a pod starts. It finds the address, writes it to File, and reports whether it succeeded. Only a
+// voter retries until it succeeds. Other replicas use a cluster-local address until Follow finds an external address.
 func (a Address) Locate(ctx context.Context) (found bool, err error) {
 	home, err := a.Home()
 	if err != nil {
@@ -67,14 +67,14 @@ func (a Address) find(ctx context.Context, home *installation.Namespace) (string
 	return address, err
 }
 
-// Follow returns an error, which stops this replica, when the replica's external address changes. After its restart,
-// the replica asks the group to use the new address.
+// Follow watches this replica's external address until ctx is done. If the address changes, Follow returns an error,
+// which stops the replica. After its restart, the replica asks the group to use the new address.
 func (a Address) Follow(ctx context.Context) error {
 	home, err := a.Home()
 	if err != nil {
 		return err
 	}
-	tick := time.NewTicker(addressInterval)
+	tick := time.NewTicker(addressCheckInterval)
 	defer tick.Stop()
 	for {
 		select {

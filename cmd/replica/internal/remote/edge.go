@@ -30,12 +30,13 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Edge takes the place of group membership in an edge replica (--edge-of). An edge replica serves the proxies of one
-// member cluster with the same code as any other replica, from a store that package cluster/edge fills. It compiles
-// only its cluster's endpoints, which it reads from the cluster itself.
+// Edge holds the components that an edge replica (--edge-of) runs instead of joining the group. An edge replica serves
+// the proxies of one member cluster with the same code as any other replica, from a store that package cluster/edge
+// fills. It compiles only its cluster's endpoints, which it reads from the cluster itself.
 type Edge struct {
 	Pod, Cluster, DataDir string
-	// Group is the address at which the replicas of the group issue certificates. GroupCA and GroupToken are files.
+	// Group is the address at which the replicas of the group issue certificates. GroupCA and GroupToken are the paths
+	// of the files with the group's CA certificate and with the token that this replica presents to the group.
 	Group, GroupCA, GroupToken string
 	PeerCA, ProxyCA            string // These files hold the CA certificates of the edge replicas.
 	XDS, Certificates          string // These are the addresses at which proxies reach the edge replicas.
@@ -57,7 +58,7 @@ type Edge struct {
 // Open opens the store, and returns all records. It leaves out records that are damaged or encrypted with a lost key,
 // because the group sends those records again.
 func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*store.Record, error) {
-	records, err := e.openReadable()
+	records, err := e.openOrSalvageStore()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -74,8 +75,8 @@ func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*s
 	return e.store, records, err
 }
 
-// openReadable opens the store. If the store is damaged, openReadable replaces it with the part that can still be read.
-func (e *Edge) openReadable() (records []*store.Record, err error) {
+// openOrSalvageStore opens the store. If the store is damaged, openOrSalvageStore replaces it with the part that can still be read.
+func (e *Edge) openOrSalvageStore() (records []*store.Record, err error) {
 	dir := filepath.Join(e.DataDir, "store")
 	open := func() error {
 		records = nil
@@ -116,12 +117,14 @@ func (e *Edge) CatchUp(ctx context.Context) (uint64, error) {
 	return e.store.Applied(), err
 }
 
-// Route registers the HTTP handler through which other edge replicas query the state of this replica's copy.
+// Route registers the HTTP handler through which other edge replicas ask how current this replica's copy of the store
+// is.
 func (e *Edge) Route(pages *http.ServeMux) {
 	pages.HandleFunc("GET "+edge.CopyPath, e.follower.ServeCopy)
 }
 
-// dropUndecryptable removes the secrets that this replica's key cannot decrypt from records and from the store.
+// dropUndecryptable finds the secrets that this replica's key cannot decrypt. It deletes them from the store, and
+// returns the remaining records.
 func (e *Edge) dropUndecryptable(records []*store.Record, check func(*store.Record) error) ([]*store.Record, error) {
 	var gone []store.Change
 	records = slices.DeleteFunc(records, func(rec *store.Record) bool {
@@ -162,7 +165,7 @@ func (e *Edge) Start(run loop.Starter) error {
 	run("comparing endpoints with the group's endpoints", endpoints.Run)
 	if e.InPod {
 		run("following the authorities of the group", e.keys.Follow)
-		run("publishing the authority of the admin port", e.publishAuthority)
+		run("publishing the authority of the admin port", e.publishAdminCA)
 	}
 	e.Log.Info("edge replica is up", "cluster", c.Name, "xds", e.XDSListen, "group", e.Group)
 	return nil

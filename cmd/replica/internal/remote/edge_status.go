@@ -18,7 +18,7 @@ import (
 
 // Describe adds the state of this edge replica to a status view.
 func (e *Edge) Describe(v *api.View) {
-	v.Edge = &api.EdgeReplica{Cluster: e.follower.Cluster, Group: e.follower.Address, Ready: e.hasCopy(),
+	v.Edge = &api.EdgeReplica{Cluster: e.follower.Cluster, Group: e.follower.Address, Ready: e.hasConfiguration(),
 		Connected: e.follower.Connected(), Current: e.follower.Current().UTC().Truncate(time.Second),
 		Gateways: len(fleets.GatewaysOf(e.pipe, e.follower.Cluster)), Routes: len(e.pipe.Routes())}
 	if err := e.follower.Trouble(); err != nil && !v.Edge.Connected {
@@ -33,12 +33,12 @@ func (e *Edge) Describe(v *api.View) {
 		"for everything else, use the context of the cluster where Fleetgate is installed", e.Pod)
 }
 
-// hasCopy reports whether this replica has its cluster's configuration, even if that configuration is outdated.
-func (e *Edge) hasCopy() bool { return len(serving.CompleteClusters(e.store)) > 0 }
+// hasConfiguration reports whether this replica has its cluster's configuration, even if that configuration is outdated.
+func (e *Edge) hasConfiguration() bool { return len(serving.CompleteClusters(e.store)) > 0 }
 
-// publishAuthority writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users
+// publishAdminCA writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users
 // and scrapers find it. It retries until the API server answers.
-func (e *Edge) publishAuthority(ctx context.Context) error {
+func (e *Edge) publishAdminCA(ctx context.Context) error {
 	home, err := e.Home()
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (e *Edge) publishAuthority(ctx context.Context) error {
 // Readyz answers 200 once this edge replica has the configuration of its cluster, whether or not the group can be
 // reached.
 func (e *Edge) Readyz(w http.ResponseWriter, _ *http.Request) {
-	if !e.hasCopy() {
+	if !e.hasConfiguration() {
 		http.Error(w, "this edge replica has not received its configuration yet: see its log", http.StatusServiceUnavailable)
 		return
 	}
@@ -69,7 +69,7 @@ func (e *Edge) Readyz(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// Measure adds the metrics that only an edge replica has to m.
+// Measure fills in the metrics that are specific to an edge replica.
 func (e *Edge) Measure(m *metrics.Replica) {
-	m.Ready, m.Edge = e.hasCopy(), &metrics.Edge{Connected: e.follower.Connected(), LastConfirmed: e.follower.Current()}
+	m.Ready, m.Edge = e.hasConfiguration(), &metrics.Edge{Connected: e.follower.Connected(), LastConfirmed: e.follower.Current()}
 }

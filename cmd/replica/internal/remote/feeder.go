@@ -21,9 +21,10 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// edgeAccount is the service account of edge replicas, in the namespace registration.Namespace of their cluster. Anyone
-// who can create pods there can read the cluster's Secrets anyway.
-const edgeAccount = "fleetgate-edge"
+// edgeServiceAccountName is the name of the edge replicas' service account, in the namespace registration.Namespace of
+// their cluster. A pod with this account receives the cluster's configuration, including private keys. That is safe,
+// because anyone who can create pods in that namespace can read the cluster's Secrets anyway.
+const edgeServiceAccountName = "fleetgate-edge"
 
 // A Feeder sends edge replicas their copy of the store, and sends voters the group's keys. It runs on every member of
 // the group that issues certificates.
@@ -38,18 +39,18 @@ type Feeder struct {
 	Log      *slog.Logger
 }
 
-// Route registers the HTTP handlers for edge replicas and voters, and returns the feed for edge replicas. The pods
-// server authenticates the callers.
+// Route registers the HTTP handlers for edge replicas and voters, and returns the feed for edge replicas. The handlers
+// authenticate the calling pods with the given enroll.Server.
 func (f *Feeder) Route(pages *http.ServeMux, pods *enroll.Server) *edge.Feed {
 	feed := f.newFeed(pods)
 	pages.Handle("POST "+edge.Path, feed)
-	pages.Handle("POST "+keysPath, f.serveKeys(pods))
+	pages.Handle("POST "+voterKeysURLPath, f.serveKeys(pods))
 	return feed
 }
 
-// newFeed returns the handler that sends edge replicas their copy of the store. The edge replicas' proxies report
-// through this replica, so the leader treats them like any other proxy: they count for statuses, and records that they
-// reject are pinned.
+// newFeed returns the handler that sends edge replicas their copy of the store. This replica passes on the reports of
+// the edge replicas' proxies, so the leader treats those proxies like any other: statuses wait for their ACKs, and a
+// record that they reject is pinned to its earlier version.
 func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
 	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.forwardOffer, Keys: f.Keys.Notice,
 		Admit: f.admitEdge, Refuse: f.refuseEdges, Age: f.Standing.Age,
@@ -66,21 +67,21 @@ func (f *Feeder) newFeed(pods *enroll.Server) *edge.Feed {
 			if g == nil {
 				return 0, group.ErrNoLeader
 			}
-			ctx, cancel := context.WithTimeout(ctx, edgeTimeout)
+			ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 			defer cancel()
 			return g.AskCommitIndex(ctx)
 		},
 	}
 }
 
-// edgeTimeout bounds how long a replica waits for the leader on behalf of an edge replica.
-const edgeTimeout = 10 * time.Second
+// leaderCallTimeout bounds how long a replica waits for the leader on behalf of an edge replica.
+const leaderCallTimeout = 10 * time.Second
 
 func checkEdgePod(p enroll.Pod) error {
-	if p.Namespace != registration.Namespace || p.ServiceAccount != edgeAccount {
+	if p.Namespace != registration.Namespace || p.ServiceAccount != edgeServiceAccountName {
 		return fmt.Errorf("%w: service account %s/%s is not the account of edge replicas, "+
 			"%s/%s", enroll.ErrDenied, p.Namespace,
-			p.ServiceAccount, registration.Namespace, edgeAccount)
+			p.ServiceAccount, registration.Namespace, edgeServiceAccountName)
 	}
 	return nil
 }
@@ -91,13 +92,14 @@ func (f *Feeder) forwardOffer(ctx context.Context, cluster string, o edge.Offer)
 	if g == nil {
 		return group.ErrNoLeader
 	}
-	ctx, cancel := context.WithTimeout(ctx, edgeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leaderCallTimeout)
 	defer cancel()
-	_, err := edgeCall.AskLeader(ctx, g, edgeRequest{cluster, store.Edge(o)})
+	_, err := recordEdgeCall.AskLeader(ctx, g, edgeRequest{cluster, store.Edge(o)})
 	return err
 }
 
-// admitEdge implements edge.Feed.Admit.
+// admitEdge implements edge.Feed.Admit. It turns a connecting edge replica away if this replica currently redirects
+// proxies to other replicas, or if it is unhealthy and its store is older than the edge replica's copy.
 func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	switch s := f.Standing.Check(ctx); {
 	case s.Referral.Reason != "":
@@ -108,9 +110,11 @@ func (f *Feeder) admitEdge(ctx context.Context, copied uint64) error {
 	return nil
 }
 
-// refuseEdges implements edge.Feed.Refuse.
+// refuseEdges implements edge.Feed.Refuse. It returns an error if connected edge replicas should move to another
+// replica.
 func (f *Feeder) refuseEdges() error {
-	// Without Patience, a referral asks clients to try other replicas and come back. An edge replica cannot do that.
+	// A referral without Patience asks clients to try the other replicas and then come back. An edge replica cannot do
+	// that, so such a referral is ignored.
 	if to := f.Standing.Health().Referral; to.Patience > 0 {
 		return errors.New(to.Reason)
 	}

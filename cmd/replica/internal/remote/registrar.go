@@ -32,8 +32,8 @@ type Registrar struct {
 	Log      *slog.Logger
 }
 
-// edgeCall tells the leader about the edge replicas of a cluster.
-const edgeCall call.Call[edgeRequest, call.Empty] = "edge"
+// recordEdgeCall tells the leader about the edge replicas of a cluster.
+const recordEdgeCall call.Call[edgeRequest, call.Empty] = "edge"
 
 type edgeRequest struct {
 	Cluster string
@@ -41,7 +41,7 @@ type edgeRequest struct {
 }
 
 // Handle registers the handler through which edge replicas advertise their addresses.
-func (r *Registrar) Handle(m call.Mux) { edgeCall.Handle(m, r.recordEdge) }
+func (r *Registrar) Handle(m call.Mux) { recordEdgeCall.Handle(m, r.recordEdge) }
 
 // recordEdge records the edge replicas of a member cluster. From then on the fleets of the cluster use them.
 func (r *Registrar) recordEdge(ctx context.Context, q edgeRequest) (none call.Empty, err error) {
@@ -134,8 +134,8 @@ func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (ans
 	return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Voter = true })
 }
 
-// renderVoter returns the manifests of a voter, or a note that explains why they cannot be rendered yet. home is the
-// pod of a replica that was installed in the cluster, or "" if there is none.
+// renderVoter returns the manifests of a voter, or a note that explains why they cannot be rendered yet. If Fleetgate
+// is installed in the cluster, home is the pod name of one of the replicas there. Otherwise it is empty.
 func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer api.ClusterAnswer, err error) {
 	address := ""
 	if w.Address != nil {
@@ -150,7 +150,7 @@ func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer ap
 		answer.Manifests = registration.Relocate(answer.Manifests, r.InstalledIn)
 		return answer, err
 	}
-	peers, why := r.externalPeers(registration.VoterPod(cluster))
+	peers, why := r.externalPeerAddresses(registration.VoterPod(cluster))
 	if why != "" {
 		return api.ClusterAnswer{Notes: []string{why}}, nil
 	}
@@ -164,11 +164,11 @@ func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer ap
 	return answer, err
 }
 
-// externalPeers returns the addresses of all replicas, apart from the replica in the pod except. If other clusters
-// cannot reach all of the addresses yet, it returns the reason instead.
-func (r *Registrar) externalPeers(except string) (peers []string, why string) {
+// externalPeerAddresses returns the addresses of all replicas, apart from the replica in the named pod. If other
+// clusters cannot reach all of the addresses yet, it returns the reason instead.
+func (r *Registrar) externalPeerAddresses(excludedPod string) (peers []string, why string) {
 	for _, m := range r.Members() {
-		if strings.HasPrefix(m.ID, except+"-") {
+		if strings.HasPrefix(m.ID, excludedPod+"-") {
 			continue
 		}
 		if registry.IsClusterLocal(m.Address) {

@@ -50,8 +50,8 @@ func (v Voter) IsOnlyReplica(db *store.Store) func(xds.Identity) bool {
 	}
 }
 
-// keysPath is the URL path at which the certificate port serves the group's keys to voters.
-const keysPath = "/v1/voter-keys"
+// voterKeysURLPath is the URL path at which the certificate port serves the group's keys to voters.
+const voterKeysURLPath = "/v1/voter-keys"
 
 // RequestKeys requests the keys of the group from its replicas.
 func (v Voter) RequestKeys(ctx context.Context) (keys map[string][]byte, err error) {
@@ -59,7 +59,7 @@ func (v Voter) RequestKeys(ctx context.Context) (keys map[string][]byte, err err
 	for _, peer := range v.Peers {
 		client := &enroll.Client{Address: v.Reach.CertificatesBeside(peer), ServerName: pki.ServerName,
 			Cluster: v.Cluster, Authority: v.GroupCA, Token: v.GroupToken}
-		answer, err := client.Post(ctx, keysPath+"?cluster="+url.QueryEscape(v.Cluster), nil, nil)
+		answer, err := client.Post(ctx, voterKeysURLPath+"?cluster="+url.QueryEscape(v.Cluster), nil, nil)
 		if err == nil {
 			err = json.Unmarshal(answer, &keys)
 		}
@@ -85,7 +85,7 @@ func (v Voter) ServeOwnCluster(ctx context.Context, s *session.Session) error {
 	defer retry.Stop()
 	for check := true; ; {
 		if check && s.Group.Ready() == nil {
-			check = v.advertise(ctx, s) != nil
+			check = v.advertiseAddresses(ctx, s) != nil
 		}
 		select {
 		case <-ctx.Done():
@@ -100,7 +100,7 @@ func (v Voter) ServeOwnCluster(ctx context.Context, s *session.Session) error {
 	}
 }
 
-func (v Voter) advertise(ctx context.Context, s *session.Session) error {
+func (v Voter) advertiseAddresses(ctx context.Context, s *session.Session) error {
 	entry, _ := s.Store.Cluster(v.Cluster)
 	if !entry.Voter || registry.UsesEdgeReplicas(entry) {
 		return nil

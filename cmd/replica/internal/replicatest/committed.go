@@ -1,4 +1,4 @@
-// Package replicatest gives tests a store with compiled records, and proxies that ask for them.
+// Package replicatest gives tests a store with compiled records, and fake proxies that subscribe to xDS resources.
 package replicatest
 
 import (
@@ -52,7 +52,8 @@ func (c *Store) Apply(cmd store.Command) {
 	}
 }
 
-// Compile returns the records of manifests, as the owner of all namespaces compiles them for Controller.
+// Compile compiles manifests into records. It acts as a compiler that owns all namespaces and has the controller name
+// Controller.
 func Compile(t testing.TB, config translate.Config, manifests string) map[record.Key]translate.Put {
 	t.Helper()
 	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(manifests)})
@@ -102,7 +103,8 @@ func (c *Store) Propose(ops ...store.Op) {
 	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq, Ops: ops}})
 }
 
-// FinishSweep commits the end of the first sweep of the only shard, which makes the cluster's configuration complete.
+// FinishSweep commits that the only shard has been compiled in full for the first time, which makes the cluster's
+// configuration complete.
 func (c *Store) FinishSweep() {
 	c.t.Helper()
 	c.Seq++

@@ -31,8 +31,8 @@ type uncommittedUpdate struct {
 	arrivedAt time.Time
 }
 
-// TakeUncommitted serves each update that is newer than the endpoints that are currently served. It remembers the
-// updates, because endpoints that are committed later may be older.
+// TakeUncommitted serves each update that is newer than the endpoints that are currently served. It also remembers
+// these updates, so that a log entry that is committed later but has older endpoints does not replace them.
 func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,7 +40,7 @@ func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 		old, was := p.uncommitted[a.Key]
 		rec, err := p.db.Get(a.Key)
 		if was && !a.Newer(old.EndpointUpdate) || p.lastProposal[a.Key].supersedes(a) || err != nil || rec == nil ||
-			a.Epoch < p.epoch(a.Key) {
+			a.Epoch < p.shardEpochOf(a.Key) {
 			continue
 		}
 		p.uncommitted[a.Key] = uncommittedUpdate{a, time.Now()}
@@ -49,8 +49,8 @@ func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 		}
 		delete(p.uncommitted, a.Key)
 		if was {
-			// An unusable payload must not stay: it would also block the endpoints of other records that share a
-			// cluster with this one.
+			// Restore the previous update. An unusable payload would also block the endpoints of other records that
+			// belong to the same Envoy cluster.
 			p.uncommitted[a.Key] = old
 		}
 	}
@@ -80,7 +80,7 @@ func (p *Pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string
 		return false
 	}
 	for f, resources := range byFleet {
-		p.recoverForFleet(f, func() { serve(f, resources) })
+		p.runRecoveringForFleet(f, func() { serve(f, resources) })
 	}
 	return true
 }
@@ -91,8 +91,8 @@ func (p *Pipeline) uncommittedPayload(k record.Key) ([]byte, bool) {
 	return a.Payload, ok
 }
 
-// epoch returns the epoch of the shard that a key belongs to.
-func (p *Pipeline) epoch(k store.Key) uint64 {
+// shardEpochOf returns the epoch of the shard that a key belongs to.
+func (p *Pipeline) shardEpochOf(k store.Key) uint64 {
 	s, _ := p.shardOf(k)
 	return s.Epoch
 }
@@ -109,15 +109,16 @@ func (p *Pipeline) shardOf(k store.Key) (_ store.Shard, ok bool) {
 // proposalID identifies a committed proposal by its shard epoch and sequence number.
 type proposalID struct{ epoch, seq uint64 }
 
-// supersedes reports whether the proposal already contains the update a, or newer endpoints.
+// supersedes reports whether the proposal already contains the update a, or newer endpoints from the same owner. It
+// also returns true if the proposal comes from a later owner, whose endpoints are not necessarily newer.
 func (l proposalID) supersedes(a shard.EndpointUpdate) bool {
 	return l.epoch > a.Epoch || l.epoch == a.Epoch && l.seq > a.After
 }
 
-// dropCommitted drops uncommitted endpoints once their owner has committed the same endpoints, newer endpoints, or a
+// dropSupersededUpdates drops uncommitted endpoints once their owner has committed the same endpoints, newer endpoints, or a
 // deletion. Messages can be lost or late, so the dropped endpoints may be older than the committed endpoints. In that
-// case dropCommitted serves the committed endpoints. The caller holds mu.
-func (p *Pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) {
+// case dropSupersededUpdates serves the committed endpoints. The caller holds mu.
+func (p *Pipeline) dropSupersededUpdates(put *store.PutCommand, changes []store.Change) {
 	if put == nil {
 		return
 	}
@@ -148,9 +149,10 @@ func (p *Pipeline) serveCommitted(fleet string, resources []resource.Resource) {
 	p.server.Apply([]xds.Update{{Fleet: fleet, Index: p.lastChange[fleet], Resources: resources}})
 }
 
-// dropDeleted forgets a deleted record. Uncommitted endpoints that came from a shard owner are kept, because they may
-// be newer than the deletion. The caller holds mu.
-func (p *Pipeline) dropDeleted(c store.Change) {
+// forgetIfDeleted forgets the last proposal of a record if the change deletes that record. Uncommitted endpoints that
+// came from a shard owner are kept, because they may be newer than the deletion. Those that an edge replica compiled
+// itself are dropped. The caller holds mu.
+func (p *Pipeline) forgetIfDeleted(c store.Change) {
 	if c.Record != nil {
 		return
 	}
@@ -164,8 +166,8 @@ func (p *Pipeline) dropDeleted(c store.Change) {
 // caller holds mu.
 func (p *Pipeline) recheckStaleEndpoints() {
 	for k, a := range p.uncommitted {
-		if a.Epoch != p.epoch(k) {
-			loop.Notify(p.confirmState.recheck)
+		if a.Epoch != p.shardEpochOf(k) {
+			loop.Notify(p.confirmState.recheckNeeded)
 			return
 		}
 	}
@@ -211,7 +213,7 @@ func (p *Pipeline) withUncommitted(fleet string, r resource.Resource) resource.R
 		if i := slices.IndexFunc(byFleet[fleet],
 			func(ahead resource.Resource) bool { return ahead.Name == r.Name }); err == nil && i >= 0 {
 			r.Bytes, r.Version = byFleet[fleet][i].Bytes, byFleet[fleet][i].Version
-			return r // r now includes the uncommitted endpoints of all its parts.
+			return r // r now includes the uncommitted endpoints of every record that it is built from.
 		}
 	}
 	return r

@@ -30,8 +30,9 @@ type fleetIndexes struct {
 	Fleets map[string]uint64 `json:"fleets"`
 }
 
-// indexesAfter returns the fleets whose last change is newer than an index.
-func (p *Pipeline) indexesAfter(index uint64) fleetIndexes {
+// fleetIndexesAfter returns the served index, and the index of the last change of each fleet that changed after the
+// given index.
+func (p *Pipeline) fleetIndexesAfter(index uint64) fleetIndexes {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	out := fleetIndexes{Served: p.ServedIndex(), Fleets: map[string]uint64{}}
@@ -43,9 +44,9 @@ func (p *Pipeline) indexesAfter(index uint64) fleetIndexes {
 	return out
 }
 
-// raiseIndexes adopts each fleet index in to that is higher than this replica's. It returns the index up to which both
-// replicas agree.
-func (p *Pipeline) raiseIndexes(to fleetIndexes) (aligned uint64) {
+// raiseFleetIndexes raises each fleet's index to the given one, if that is higher and this replica has served the log
+// that far. It returns the log index up to which the two sets of fleet indexes now agree.
+func (p *Pipeline) raiseFleetIndexes(to fleetIndexes) (aligned uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for fleet, index := range to.Fleets {
@@ -72,7 +73,7 @@ func (p *Pipeline) AlignWithLeader(ctx context.Context, g *group.Group) error {
 		if to, err := fetchLeaderIndexes(ctx, g, aligned); err != nil {
 			p.log.Debug("the leader did not return the indexes of fleets, retrying", "err", err)
 		} else {
-			aligned = p.raiseIndexes(to)
+			aligned = p.raiseFleetIndexes(to)
 		}
 	})
 	return nil
@@ -94,22 +95,23 @@ func (p *Pipeline) HandleAlign(_ context.Context, _ string, body []byte) ([]byte
 	if err := json.Unmarshal(body, &after); err != nil {
 		return nil, fmt.Errorf("decoding a request for the indexes of fleets: %w", err)
 	}
-	return json.Marshal(p.indexesAfter(after))
+	return json.Marshal(p.fleetIndexesAfter(after))
 }
 
 // AlignEdge periodically raises every fleet's index to the served index, until ctx is done. An edge replica cannot ask
-// the leader, but it receives every entry that logSpan.indexOf may choose for its fleets.
+// the leader for its indexes. It does not need to: it receives every log entry whose index the leader may choose for
+// these fleets (see logSpan.indexOf), so its served index reaches the leader's choice.
 func (p *Pipeline) AlignEdge(ctx context.Context) error {
 	var aligned uint64
 	loop.Every(ctx, alignInterval, func() {
 		if aligned == p.ServedIndex() {
 			return
 		}
-		to := p.indexesAfter(0)
+		to := p.fleetIndexesAfter(0)
 		for fleet := range to.Fleets {
 			to.Fleets[fleet] = to.Served
 		}
-		aligned = p.raiseIndexes(to)
+		aligned = p.raiseFleetIndexes(to)
 	})
 	return nil
 }

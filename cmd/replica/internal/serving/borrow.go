@@ -13,20 +13,20 @@ import (
 // records that the exports refer to. The pipeline preloads these few records from the clusters that are not loaded yet
 // (load.go). From then on, changes to a preloaded record are assembled like any other change.
 
-// preloadState tracks the records that were preloaded from pending clusters.
+// preloadState tracks the records that were read early from member clusters that are not loaded yet.
 type preloadState struct {
 	services map[serviceName]bool // the Services whose exports are preloaded
-	// preloaded holds the index at which each record was read, whether or not the record exists. That index may be
+	// preloadedAtIndex holds the index at which each record was read, whether or not the record exists. That index may be
 	// higher than the index of the current step.
-	preloaded       map[store.Key]uint64
-	maxPreloadIndex uint64 // the highest index in preloaded
+	preloadedAtIndex map[store.Key]uint64
+	maxPreloadIndex  uint64 // the highest index in preloaded
 }
 
 // serviceName identifies a Service in all member clusters.
 type serviceName struct{ namespace, name string }
 
-// sharedService returns the Service that a record imports or exports.
-func sharedService(k store.Key) (_ serviceName, ok bool) {
+// importedOrExportedService returns the Service that a record imports or exports.
+func importedOrExportedService(k store.Key) (_ serviceName, ok bool) {
 	if k.Kind == record.KindBackend {
 		kind, name := k.BackendObject()
 		return serviceName{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported)
@@ -34,8 +34,8 @@ func sharedService(k store.Key) (_ serviceName, ok bool) {
 	return serviceName{k.Namespace, k.Name}, k.Kind == record.KindExport
 }
 
-// preloadDependencies returns the records of pending clusters that the changed records depend on. It skips records that
-// are already preloaded.
+// preloadDependencies reads and returns the records that the changed records depend on, from the clusters that are not
+// loaded yet. It skips records that are already preloaded.
 func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.Change, _ error) {
 	l := &p.loadQueue
 	if len(l.pending) == 0 {
@@ -44,8 +44,8 @@ func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.C
 		}
 		return nil, nil
 	}
-	if l.preloaded == nil {
-		l.services, l.preloaded = map[serviceName]bool{}, map[store.Key]uint64{}
+	if l.preloadedAtIndex == nil {
+		l.services, l.preloadedAtIndex = map[serviceName]bool{}, map[store.Key]uint64{}
 	}
 	var queue []store.Key
 	for _, c := range changed {
@@ -53,7 +53,7 @@ func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.C
 	}
 	for ; len(queue) > 0; queue = queue[1:] {
 		k := queue[0]
-		if _, has := l.preloaded[k]; has || l.pending[k.Cluster] == nil {
+		if _, has := l.preloadedAtIndex[k]; has || l.pending[k.Cluster] == nil {
 			continue
 		}
 		applied := p.db.Applied()
@@ -61,8 +61,8 @@ func (p *Pipeline) preloadDependencies(changed []store.Change) (out []assemble.C
 		if err != nil {
 			return nil, fmt.Errorf("reading the route store: %w", err)
 		}
-		l.preloaded[k] = max(applied, c.Index)
-		l.maxPreloadIndex = max(l.maxPreloadIndex, l.preloaded[k])
+		l.preloadedAtIndex[k] = max(applied, c.Index)
+		l.maxPreloadIndex = max(l.maxPreloadIndex, l.preloadedAtIndex[k])
 		if c.Record == nil {
 			out = append(out, assemble.Change{Key: k})
 		} else {
@@ -77,13 +77,13 @@ func (l *loadQueue) appendDependencies(to []store.Key, c store.Change) []store.K
 	if c.Record == nil {
 		return to
 	}
-	if s, ok := sharedService(c.Key); ok && !l.services[s] {
+	if s, ok := importedOrExportedService(c.Key); ok && !l.services[s] {
 		l.services[s] = true
 		for cluster := range l.pending {
 			to = append(to, store.Key{Cluster: cluster, Namespace: s.namespace, Kind: record.KindExport, Name: s.name})
 		}
 	}
-	if _, borrowed := l.preloaded[c.Key]; borrowed {
+	if _, borrowed := l.preloadedAtIndex[c.Key]; borrowed {
 		for k := range c.Record.Refs() {
 			to = append(to, k)
 		}

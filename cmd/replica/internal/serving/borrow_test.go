@@ -74,7 +74,7 @@ func (c *clusterset) start(config Config) *Pipeline {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.t.Cleanup(p.cancel)
+	c.t.Cleanup(p.unsubscribe)
 	return p
 }
 
@@ -123,9 +123,9 @@ func TestLoadedClusterIsServedWhole(t *testing.T) {
 				case 0, 1, 2:
 					change(name)
 				case 3:
-					err = p.stepTo(t.Context(), min(p.servedIndex+1, c.DB.Applied()))
+					err = p.serveEventsUpTo(t.Context(), min(p.servedIndex+1, c.DB.Applied()))
 				case 4, 5:
-					err = p.stepTo(t.Context(), c.DB.Applied())
+					err = p.serveEventsUpTo(t.Context(), c.DB.Applied())
 					c.check(p)
 				case 6:
 					p.loadQueue.prioritize(name, loadPriority(r.IntN(int(priorityGlobal))))
@@ -141,7 +141,7 @@ func TestLoadedClusterIsServedWhole(t *testing.T) {
 				}
 			}
 			change("a")
-			if err := p.stepTo(t.Context(), c.DB.Applied()); err != nil || p.ServedIndex() != c.DB.Applied() {
+			if err := p.serveEventsUpTo(t.Context(), c.DB.Applied()); err != nil || p.ServedIndex() != c.DB.Applied() {
 				t.Fatalf("index %d of %d is served: %v", p.ServedIndex(), c.DB.Applied(), err)
 			}
 			c.check(p)

@@ -74,7 +74,7 @@ func (s *Broadcaster) Run(ctx context.Context) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for {
-		for id, all := range s.takeReady() {
+		for id, all := range s.takeSendableUpdates() {
 			calls.Go(func() { s.deliver(ctx, id, all) })
 		}
 		select {
@@ -85,8 +85,8 @@ func (s *Broadcaster) Run(ctx context.Context) error {
 	}
 }
 
-// takeReady dequeues the updates for replicas without a call in flight.
-func (s *Broadcaster) takeReady() map[string][]shard.EndpointUpdate {
+// takeSendableUpdates dequeues the updates for replicas without a call in flight.
+func (s *Broadcaster) takeSendableUpdates() map[string][]shard.EndpointUpdate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := map[string][]shard.EndpointUpdate{}

@@ -22,18 +22,18 @@ import (
 // A cluster stays incomplete until all its objects have been compiled once. If its API server is down, it stays
 // incomplete until the server is back, and other clusters are unaffected. `fleetgate status` shows incomplete clusters.
 
-// completeness records which member clusters have had their complete configuration served since this replica started.
-type completeness struct {
-	mu             sync.Mutex
-	clusters       map[string]chan struct{} // each channel is closed once its cluster is complete
-	withheldFleets map[string]chan struct{} // fleets whose Gateway is unusable; closed when it is usable again
+// completenessTracker records which member clusters have had their complete configuration served since this replica started.
+type completenessTracker struct {
+	mu              sync.Mutex
+	clusterComplete map[string]chan struct{} // each channel is closed once its cluster is complete
+	withheldFleets  map[string]chan struct{} // fleets whose Gateway is unusable; closed when it is usable again
 	// awaitingCerts holds the fleets whose certificates could not be read (placeholder.go). A fleet's channel is closed
 	// once the certificates have been read.
 	awaitingCerts map[string]chan struct{}
 }
 
 // setWithheld records whether a fleet's Gateway is unusable, in which case its proxies keep their configuration.
-func (c *completeness) setWithheld(fleet string, on bool) {
+func (c *completenessTracker) setWithheld(fleet string, on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	was := c.withheldFleets[fleet]
@@ -50,52 +50,52 @@ func (c *completeness) setWithheld(fleet string, on bool) {
 }
 
 // isWithheld reports whether a fleet's Gateway is unusable.
-func (c *completeness) isWithheld(fleet string) bool {
+func (c *completenessTracker) isWithheld(fleet string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.withheldFleets[fleet] != nil
 }
 
-// fleetDone returns the channel that is closed once a fleet's configuration is complete.
-func (c *completeness) fleetDone(cluster, fleet string) <-chan struct{} {
+// fleetCompleteChan returns the channel that is closed once a fleet's configuration is complete.
+func (c *completenessTracker) fleetCompleteChan(cluster, fleet string) <-chan struct{} {
 	c.mu.Lock()
 	held := cmp.Or(c.withheldFleets[fleet], c.awaitingCerts[fleet])
 	c.mu.Unlock()
 	if held != nil {
 		return held
 	}
-	return c.clusterDone(cluster)
+	return c.clusterCompleteChan(cluster)
 }
 
-// clusterDone returns the channel that is closed once a cluster's configuration is complete.
-func (c *completeness) clusterDone(cluster string) chan struct{} {
+// clusterCompleteChan returns the channel that is closed once a cluster's configuration is complete.
+func (c *completenessTracker) clusterCompleteChan(cluster string) chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.clusters == nil {
-		c.clusters = map[string]chan struct{}{}
+	if c.clusterComplete == nil {
+		c.clusterComplete = map[string]chan struct{}{}
 	}
-	done := c.clusters[cluster]
+	done := c.clusterComplete[cluster]
 	if done == nil {
 		done = make(chan struct{})
-		c.clusters[cluster] = done
+		c.clusterComplete[cluster] = done
 	}
 	return done
 }
 
 // forget makes a removed cluster incomplete again, in case it is added again.
-func (c *completeness) forget(cluster string) {
+func (c *completenessTracker) forget(cluster string) {
 	if !c.isComplete(cluster) {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.clusters, cluster)
+	delete(c.clusterComplete, cluster)
 }
 
 // isComplete reports whether a cluster's configuration is complete.
-func (c *completeness) isComplete(cluster string) bool {
+func (c *completenessTracker) isComplete(cluster string) bool {
 	select {
-	case <-c.clusterDone(cluster):
+	case <-c.clusterCompleteChan(cluster):
 		return true
 	default:
 		return false
@@ -122,14 +122,14 @@ func IncompleteClusters(db *store.Store, isComplete func(cluster string) bool) (
 
 // Completed returns a channel that is closed once IsComplete returns true for the cluster.
 func (p *Pipeline) Completed(cluster string) <-chan struct{} {
-	return p.completeness.clusterDone(cluster)
+	return p.completeness.clusterCompleteChan(cluster)
 }
 
 // fleetCompleted returns the channel that is closed once a fleet's configuration is complete. Routes of any namespace
 // may attach to a Gateway, so its whole cluster must be complete.
 func (p *Pipeline) fleetCompleted(fleet string) <-chan struct{} {
 	cluster, _, _ := record.SplitName(fleet)
-	return p.completeness.fleetDone(cluster, fleet)
+	return p.completeness.fleetCompleteChan(cluster, fleet)
 }
 
 // IsFleetComplete reports whether the configuration of a fleet is complete and served.
@@ -147,21 +147,22 @@ func (p *Pipeline) IsFleetComplete(fleet string) bool {
 func (p *Pipeline) markComplete(clusters ...string) {
 	for _, cluster := range clusters {
 		if p.loadQueue.isPending(cluster) {
-			p.loadQueue.complete[cluster] = true
+			p.loadQueue.completeInStore[cluster] = true
 			continue
 		}
-		delete(p.loadQueue.complete, cluster)
+		delete(p.loadQueue.completeInStore, cluster)
 		if p.completeness.isComplete(cluster) {
 			continue
 		}
-		close(p.completeness.clusterDone(cluster))
-		if p.touchStatus != nil {
-			p.touchStatus(p.state.ObjectsIn(cluster))
+		close(p.completeness.clusterCompleteChan(cluster))
+		if p.markStatusStale != nil {
+			p.markStatusStale(p.state.ObjectsIn(cluster))
 		}
 	}
 }
 
-// CompleteClusters returns the member clusters whose configuration is complete.
+// CompleteClusters returns the member clusters whose configuration is complete in the store, whether or not this
+// replica serves it yet.
 func CompleteClusters(db *store.Store) []string {
 	_, shards := db.Table()
 	var out []string

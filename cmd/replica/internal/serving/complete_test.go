@@ -108,7 +108,7 @@ func TestCompleteComesBeforeServed(t *testing.T) {
 		take(t, p)
 		c.FinishSweep()
 		served := c.DB.Applied()
-		p.touchStatus = func([]record.Key) { served = p.ServedIndex() } // The last call follows the completion.
+		p.markStatusStale = func([]record.Key) { served = p.ServedIndex() } // The last call follows the completion.
 		step(p)
 		if !p.IsComplete(replicatest.Cluster) || served >= c.DB.Applied() {
 			t.Errorf("%s: index %d was served before the cluster was complete", name, served)

@@ -46,24 +46,28 @@ type confirmState struct {
 	waitCaughtUp  func(ctx context.Context, fleet string) error
 	lastContact   func(ctx context.Context, cluster string) time.Time // see Config.Heard
 	edgeEndpoints atomic.Pointer[EdgeEndpoints]                       // set in an edge replica
-	// recheck is signaled if uncommitted endpoints may be outdated.
-	recheck chan struct{}
-	// compiledClusters holds the member clusters whose shards have all been confirmed at least once.
+	// recheckNeeded is signaled if uncommitted endpoints may be outdated.
+	recheckNeeded chan struct{}
+	// compiledClusters holds the member clusters for which, since this replica started, the owner of every shard has
+	// confirmed that it has compiled the shard.
 	compiledClusters sync.Map
-	owners           sync.Map // *ownerClient by replica ID
+	ownerClients     sync.Map // *ownerClient by replica ID
 }
 
-// awaitConfirmation repeatedly asks the owners of the shards that open returns, until open reports done. open receives
-// the shards that their owners have compiled, and the shards whose endpoints are current as of this call. If the owners
-// cannot answer, awaitConfirmation waits for the log instead and returns false. It also returns false if ctx ends.
+// awaitConfirmation repeatedly asks shard owners to confirm their shards. The callback chooses the shards to ask about
+// next, and says when no more confirmations are needed; awaitConfirmation then returns true. The callback receives two
+// sets: the shards that their owners have compiled, and the shards whose endpoints are current as of this call.
+//
+// If the owners cannot answer, awaitConfirmation waits until this replica has caught up with the log, and returns
+// false. It also returns false if ctx ends.
 func (p *Pipeline) awaitConfirmation(ctx context.Context,
-	open func(compiled, current shardSet) (shards []store.Shard, done bool)) bool {
+	remaining func(compiled, current shardSet) (shards []store.Shard, done bool)) bool {
 	begin := time.Now()
 	// Below format.Confirming, an owner may run a release that does not know the call.
 	givesUp := func() bool { return time.Since(begin) >= maxOwnerWait || p.db.Level() < format.Confirming }
 	compiled, current := shardSet{}, shardSet{}
 	for {
-		shards, done := open(compiled, current)
+		shards, done := remaining(compiled, current)
 		if done {
 			return true
 		}
@@ -75,7 +79,7 @@ func (p *Pipeline) awaitConfirmation(ctx context.Context,
 				current.add(c.Shard)
 			}
 		}
-		if _, done := open(compiled, current); done {
+		if _, done := remaining(compiled, current); done {
 			return true
 		}
 		// givesUp is checked again after catching up, because an empty store learns its format level from the log.
@@ -89,7 +93,7 @@ func (p *Pipeline) awaitConfirmation(ctx context.Context,
 // fleet imports Services from.
 func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func(xds.Confirmed)) {
 	if p.confirmState.callOwner == nil {
-		p.awaitOwnEndpoints(ctx, progress)
+		p.awaitEdgeEndpoints(ctx, progress)
 		return
 	}
 	begin := time.Now()
@@ -97,13 +101,13 @@ func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func
 	p.awaitConfirmation(ctx, func(compiled, current shardSet) (open []store.Shard, done bool) {
 		uncompiled := p.updateCompiled(compiled, cluster)
 		covering := maps.Clone(current)
-		progress(xds.Confirmed{Others: p.isCompiled(cluster), Overdue: time.Since(begin) >= maxOwnerWait,
+		progress(xds.Confirmed{Others: p.isConfirmedCompiled(cluster), Overdue: time.Since(begin) >= maxOwnerWait,
 			Endpoints: func(parts resource.Parts) bool { return coversEndpoints(covering, parts) }})
 		open, done = p.unconfirmedShards(current, cluster)
 		if len(open) == 0 && !done {
 			return nil, false // This replica does not know the cluster yet.
 		}
-		if !p.isCompiled(cluster) {
+		if !p.isConfirmedCompiled(cluster) {
 			open = append(open, uncompiled...)
 		}
 		for _, exporter := range p.Assembled().Exporters(fleet) {
@@ -114,7 +118,7 @@ func (p *Pipeline) confirmFleet(ctx context.Context, fleet string, progress func
 	})
 }
 
-func (p *Pipeline) isCompiled(cluster string) bool {
+func (p *Pipeline) isConfirmedCompiled(cluster string) bool {
 	_, ok := p.confirmState.compiledClusters.Load(cluster)
 	return ok
 }
@@ -136,8 +140,8 @@ func (p *Pipeline) updateCompiled(confirmed shardSet, cluster string) []store.Sh
 	return open
 }
 
-// coversEndpoints reports whether parts includes at least one endpoints record, and the shards cover all of its
-// endpoints records.
+// coversEndpoints reports whether a resource, given as the records that it is built from, has at least one endpoints
+// record, and whether all of its endpoints records belong to the given shards.
 func coversEndpoints(shards shardSet, parts resource.Parts) (covered bool) {
 	for part := range parts.All() {
 		k, err := assemble.ParsePart(part)
@@ -152,9 +156,10 @@ func coversEndpoints(shards shardSet, parts resource.Parts) (covered bool) {
 	return covered
 }
 
-// awaitOwnEndpoints waits until an edge replica has read its cluster and still has contact with it. If that takes
-// longer than maxOwnerWait, it waits until the replica has caught up with the group instead.
-func (p *Pipeline) awaitOwnEndpoints(ctx context.Context, progress func(xds.Confirmed)) {
+// awaitEdgeEndpoints waits until this edge replica has read the endpoints of its member cluster, and is still in
+// contact with the cluster's API server. If that takes longer than maxOwnerWait, it waits until the replica has caught
+// up with the group instead.
+func (p *Pipeline) awaitEdgeEndpoints(ctx context.Context, progress func(xds.Confirmed)) {
 	for begin := time.Now(); ; {
 		overdue := time.Since(begin) >= maxOwnerWait
 		progress(xds.Confirmed{Others: true, Overdue: overdue})
@@ -171,7 +176,7 @@ func (p *Pipeline) awaitOwnEndpoints(ctx context.Context, progress func(xds.Conf
 // hasEndpointsAsOf reports whether an edge replica serves endpoints that are at least as new as its cluster's endpoints
 // at the given time.
 func (p *Pipeline) hasEndpointsAsOf(ctx context.Context, own *EdgeEndpoints, at time.Time) bool {
-	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ownerCallTimeout)
 	defer cancel()
 	if own.isDisconnected() { // A disconnected edge replica serves the group's endpoints.
 		return p.confirmState.waitCaughtUp(ctx, "") == nil
@@ -179,15 +184,17 @@ func (p *Pipeline) hasEndpointsAsOf(ctx context.Context, own *EdgeEndpoints, at 
 	if own.LastContact != nil && own.LastContact(ctx).Before(at) {
 		return false
 	}
-	// Catch up for the sake of imported endpoints. If the group is unreachable, the local copy is the best available.
+	// Catch up, because the endpoints of imported Services come from the group. If the group is unreachable, the
+	// endpoints in this replica's store are the best available.
 	_ = p.confirmState.waitCaughtUp(ctx, "")
 	return true
 }
 
-// confirmClusters confirms each member cluster once, in advance. Otherwise, a proxy that reconnects just after an owner
-// has died would wait for its routes until that owner is replaced.
+// confirmClusters asks the shard owners of each member cluster once, before any proxy needs the answer, whether they
+// have compiled their shards. Otherwise, a proxy that reconnects just after an owner has died would wait for its routes
+// until that owner is replaced.
 func (p *Pipeline) confirmClusters(ctx context.Context) {
-	uncompiled := func() []string { return slices.DeleteFunc(CompleteClusters(p.db), p.isCompiled) }
+	uncompiled := func() []string { return slices.DeleteFunc(CompleteClusters(p.db), p.isConfirmedCompiled) }
 	for {
 		if clusters := uncompiled(); len(clusters) > 0 {
 			p.awaitConfirmation(ctx, func(compiled, _ shardSet) (open []store.Shard, done bool) {
@@ -216,7 +223,7 @@ func (p *Pipeline) recheckUncommitted(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-p.confirmState.recheck:
+		case <-p.confirmState.recheckNeeded:
 		}
 		doubted := p.copyUncommitted()
 		if !p.awaitConfirmation(ctx, func(_, current shardSet) (open []store.Shard, done bool) {

@@ -5,8 +5,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
-// newState returns a State that has the store's cluster drains and no records. The drains may be newer than records
-// that were read earlier, so newState also returns the index of the newest drain.
+// newState returns a State without records that knows which member clusters are being drained. It reads the drains from
+// the store now, so they may be newer than records that the caller read earlier. It therefore also returns the log
+// index of the newest drain.
 func (p *Pipeline) newState() (state *assemble.State, drained uint64) {
 	drains := p.db.Drains()
 	for _, d := range drains {
@@ -17,8 +18,8 @@ func (p *Pipeline) newState() (state *assemble.State, drained uint64) {
 	return state, drained
 }
 
-// serveDrains serves the cluster drains of an event, unless the state was created with newer drains. The caller holds
-// mu.
+// serveDrains applies an event's changes to the drains of member clusters, unless the assembled state was created with
+// newer drains. The caller holds mu.
 func (p *Pipeline) serveDrains(e store.Event) {
 	if e.DrainsMoved && e.Index >= p.drainIndex {
 		p.publish(logSpan{first: e.Index, last: e.Index}, p.state.SetDrains(e.Drains))

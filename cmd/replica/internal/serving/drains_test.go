@@ -70,7 +70,7 @@ func TestDrainsAreServedFromEventsAndFromTheStore(t *testing.T) {
 	if err := started.prepare(c.Records()); err != nil {
 		t.Fatal(err)
 	}
-	defer started.cancel()
+	defer started.unsubscribe()
 	started.Load()
 	obeysLast("after a start", started)
 }
@@ -99,6 +99,6 @@ func TestEdgeReplicaOverflowsOnlyAtItsLevel(t *testing.T) {
 			t.Errorf("at level %d, %d pods count as not ready, want %d", c.DB.Level(), got.NotReady, want)
 		}
 		c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Overflowing}})
-		o.updateLevel()
+		o.recompileAtStoreLevel()
 	}
 }

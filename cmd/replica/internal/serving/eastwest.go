@@ -22,7 +22,7 @@ import (
 )
 
 // A certificate for traffic between clusters is valid for trafficCertLifetime, and is replaced every trafficCertPeriod.
-// The difference is how long traffic continues if all replicas are down.
+// If all replicas go down, that traffic therefore continues for at least the difference between the two.
 const trafficCertLifetime, trafficCertPeriod = 90 * 24 * time.Hour, 30 * 24 * time.Hour
 
 // Issuer issues the certificates for traffic between clusters. Package assemble only marks the resources that need a
@@ -30,8 +30,8 @@ const trafficCertLifetime, trafficCertPeriod = 90 * 24 * time.Hour, 30 * 24 * ti
 type Issuer struct {
 	authority atomic.Pointer[pki.Traffic] // nil until an edge replica has received the CA from the group
 	now       func() time.Time
-	file      string    // where an edge replica stores the CA
-	key       *seal.Key // encrypts file
+	caFile    string    // where an edge replica stores the CA
+	caFileKey *seal.Key // encrypts the stored CA
 }
 
 // NewIssuer returns the Issuer for a member of the group, which derives its CA from the seal key.
@@ -44,15 +44,15 @@ func NewIssuer(ring *seal.Key) (*Issuer, error) {
 
 // OpenEdgeIssuer returns the Issuer for an edge replica, which stores its CA in its data directory.
 func OpenEdgeIssuer(dataDir string, key *seal.Key) (*Issuer, error) {
-	i := &Issuer{now: time.Now, file: filepath.Join(dataDir, "traffic.sealed"), key: key}
+	i := &Issuer{now: time.Now, caFile: filepath.Join(dataDir, "traffic.sealed"), caFileKey: key}
 	return i, i.loadAuthority()
 }
 
 // Authority returns the CA in use, or nil if there is none yet.
 func (i *Issuer) Authority() *pki.Traffic { return i.authority.Load() }
 
-// TrafficAuthority derives the CA for traffic between clusters from the active seal key. Proxies also trust the CAs
-// that are derived from the ring's other keys.
+// TrafficAuthority derives the CA for traffic between clusters from the active key of a key ring. Proxies also trust
+// the CAs that are derived from the ring's other keys.
 func TrafficAuthority(ring *seal.Key) (authority *pki.Traffic, err error) {
 	for _, key := range ring.Split() {
 		next, err := pki.NewTraffic(key.Derived())
@@ -67,8 +67,8 @@ func TrafficAuthority(ring *seal.Key) (authority *pki.Traffic, err error) {
 	return authority, nil
 }
 
-// period returns the number of the current trafficCertPeriod, counted from the Unix epoch.
-func (i *Issuer) period() int64 { return i.now().Unix() / int64(trafficCertPeriod/time.Second) }
+// currentPeriod returns the number of the current trafficCertPeriod, counted from the Unix epoch.
+func (i *Issuer) currentPeriod() int64 { return i.now().Unix() / int64(trafficCertPeriod/time.Second) }
 
 var errNoAuthority = errors.New("this edge replica has not received its CA from the group yet")
 
@@ -86,27 +86,27 @@ func (i *Issuer) issue(r resource.Resource) (resource.Resource, error) {
 		if err != nil {
 			return r, err
 		}
-		secret, r.Version = envoy.TLSSecret(r.Name, chain, key), fmt.Sprintf("%s-%d", authority.ID(), i.period())
+		secret, r.Version = envoy.TLSSecret(r.Name, chain, key), fmt.Sprintf("%s-%d", authority.ID(), i.currentPeriod())
 	}
 	b, err := envoy.Marshal(secret)
 	r.Bytes = [][]byte{b}
 	return r, err
 }
 
-// trafficContext is the additional authenticated data with which an edge replica encrypts its stored CA.
-var trafficContext = []byte("traffic")
+// trafficCAAdditionalData is the additional authenticated data with which an edge replica encrypts its stored CA.
+var trafficCAAdditionalData = []byte("traffic")
 
 // loadAuthority reads the CA that StoreAuthority stored. A missing or unusable CA is not an error, because the group
 // sends the CA again.
 func (i *Issuer) loadAuthority() error {
-	sealed, err := os.ReadFile(i.file)
+	sealed, err := os.ReadFile(i.caFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("reading the authority for traffic between clusters: %w", err)
 	}
-	plain, err := i.key.Open(sealed, trafficContext)
+	plain, err := i.caFileKey.Open(sealed, trafficCAAdditionalData)
 	if err != nil {
 		return nil // The file was encrypted with a key that is lost.
 	}
@@ -123,15 +123,15 @@ func (p *Pipeline) StoreAuthority(plain []byte) error {
 	if err != nil {
 		return fmt.Errorf("the group's authority for traffic between clusters: %w", err)
 	}
-	sealed, err := p.issuer.key.Seal(plain, trafficContext)
+	sealed, err := p.issuer.caFileKey.Seal(plain, trafficCAAdditionalData)
 	if err == nil {
-		err = atomicfile.Write(p.issuer.file, sealed, 0o600)
+		err = atomicfile.Write(p.issuer.caFile, sealed, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("storing the authority for traffic between clusters: %w", err)
 	}
 	p.issuer.authority.Store(authority)
-	p.reissue()
+	p.reissueTrafficCerts()
 	return nil
 }
 
@@ -139,31 +139,31 @@ func (p *Pipeline) StoreAuthority(plain []byte) error {
 // certificates.
 func (p *Pipeline) UseAuthority(authority *pki.Traffic) {
 	if p.issuer.authority.Swap(authority).ID() != authority.ID() {
-		p.reissue()
+		p.reissueTrafficCerts()
 	}
 }
 
 // RenewTraffic replaces the certificates for traffic between clusters when a new period begins.
 func (p *Pipeline) RenewTraffic(ctx context.Context) error {
-	last := p.issuer.period()
+	last := p.issuer.currentPeriod()
 	loop.Every(ctx, time.Hour, func() {
-		if now := p.issuer.period(); now != last {
-			p.reissue()
+		if now := p.issuer.currentPeriod(); now != last {
+			p.reissueTrafficCerts()
 			last = now
 		}
 	})
 	return nil
 }
 
-// reissue issues all certificates again. It locks one fleet at a time, so a configuration change waits for at most one
-// fleet.
-func (p *Pipeline) reissue() {
+// reissueTrafficCerts issues all certificates for traffic between clusters again. It releases mu after each fleet, so a
+// configuration change waits for at most one fleet.
+func (p *Pipeline) reissueTrafficCerts() {
 	for _, fleet := range p.FleetNames() {
-		p.reissueFleet(fleet)
+		p.reissueFleetTrafficCerts(fleet)
 	}
 }
 
-func (p *Pipeline) reissueFleet(fleet string) {
+func (p *Pipeline) reissueFleetTrafficCerts(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	u := xds.Update{Fleet: fleet, Index: p.lastChange[fleet]}
@@ -171,11 +171,11 @@ func (p *Pipeline) reissueFleet(fleet string) {
 		if r.Issue == resource.None {
 			continue
 		}
-		if r, ok := p.unseal(r); ok {
+		if r, ok := p.prepareForSending(r); ok {
 			u.Resources = append(u.Resources, r)
 		}
 	}
 	if len(u.Resources) > 0 {
-		p.recoverForFleet(fleet, func() { p.server.Apply([]xds.Update{u}) })
+		p.runRecoveringForFleet(fleet, func() { p.server.Apply([]xds.Update{u}) })
 	}
 }

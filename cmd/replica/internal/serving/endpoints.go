@@ -36,15 +36,17 @@ type EdgeEndpoints struct {
 	db      *store.Store
 	pipe    *Pipeline
 
-	mu              sync.Mutex
-	compiler        *translate.Compiler
-	synced          bool                // the cluster was read completely; until then, a missing object may exist
-	compared        bool                // all endpoints in the store were compared with the cluster
-	overridden      map[record.Key]bool // endpoints that differ, or once differed, from the stored version
-	newerInStore    map[record.Key]bool // endpoints that the group changed after this replica last saw a change
+	mu       sync.Mutex
+	compiler *translate.Compiler
+	// the cluster was read completely; until then, an object that was not seen may still exist
+	synced            bool
+	comparedWithStore bool                // all endpoints in the store were compared with the cluster
+	overridden        map[record.Key]bool // endpoints that differ, or once differed, from the stored version
+	// endpoints that the group changed after this replica last saw them change in the cluster
+	newerInStore    map[record.Key]bool
 	servedFromStore map[record.Key]bool // endpoints served from the store until this replica reconnects
 	needsProbe      bool                // newerInStore has grown since the last updateFallback
-	seq             uint64
+	lastUpdateSeq   uint64
 }
 
 // NewEdgeEndpoints returns the EdgeEndpoints for an edge replica's cluster and pipeline.
@@ -61,35 +63,35 @@ func NewEdgeEndpoints(cluster string, pipe *Pipeline) *EdgeEndpoints {
 // edge replica's store does not record the group's level.
 func edgeFormatLevel(db *store.Store) int { return max(db.Level(), format.Overflowing-1) }
 
-// updateLevel recompiles the endpoints at the store's format level, which may have risen.
-func (o *EdgeEndpoints) updateLevel() {
+// recompileAtStoreLevel recompiles the endpoints at the store's format level, which may have risen.
+func (o *EdgeEndpoints) recompileAtStoreLevel() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.serve(keysOf(o.compiler.SetLevel(edgeFormatLevel(o.db))))
+	o.serveLocalEndpoints(writtenKeys(o.compiler.SetLevel(edgeFormatLevel(o.db))))
 }
 
 // isCurrent reports whether the served endpoints reflect the cluster's current objects.
 func (o *EdgeEndpoints) isCurrent() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.synced && o.compared
+	return o.synced && o.comparedWithStore
 }
 
 // Observe applies the cluster's events, and serves the endpoints that they change.
 func (o *EdgeEndpoints) Observe(events []event.Event, synced bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	changed := keysOf(o.compiler.Apply(events))
+	changed := writtenKeys(o.compiler.Apply(events))
 	if synced && !o.synced {
 		o.synced, changed = true, slices.Collect(maps.Keys(o.compiler.Records()))
 	}
 	for _, k := range changed {
 		delete(o.newerInStore, k)
 	}
-	o.serve(changed)
+	o.serveLocalEndpoints(changed)
 }
 
-func keysOf(out translate.Output) (keys []record.Key) {
+func writtenKeys(out translate.Output) (keys []record.Key) {
 	for _, put := range out.Puts {
 		keys = append(keys, put.Key)
 	}
@@ -110,7 +112,7 @@ func (o *EdgeEndpoints) Run(ctx context.Context) error {
 			o.updateFallback()
 			tick = loop.After(time.Second)
 		case <-o.pipe.rebuilt: // This also fires at startup.
-			o.updateLevel()
+			o.recompileAtStoreLevel()
 			if err := o.compareAll(); err != nil {
 				return err
 			}
@@ -122,7 +124,7 @@ func (o *EdgeEndpoints) Run(ctx context.Context) error {
 				return nil // ctx is done
 			}
 			if e.LevelRaised {
-				o.updateLevel()
+				o.recompileAtStoreLevel()
 			}
 			o.compareChanges(e.Changes)
 		}
@@ -141,15 +143,16 @@ func (o *EdgeEndpoints) compareAll() error {
 	o.compare(all, false) // The stored endpoints may come from a group that has not read the cluster for days.
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.compared = true
+	o.comparedWithStore = true
 	return err
 }
 
 // compareChanges compares the endpoints records among changes with the cluster's endpoints.
 func (o *EdgeEndpoints) compareChanges(changes []store.Change) { o.compare(changes, true) }
 
-// compare implements compareAll and compareChanges. news means that the group has just changed the records.
-func (o *EdgeEndpoints) compare(changes []store.Change, news bool) {
+// compare implements compareAll and compareChanges. The last argument is true if the group has just changed the
+// records, so that they may be newer than this replica's view of the cluster.
+func (o *EdgeEndpoints) compare(changes []store.Change, justChanged bool) {
 	needed := map[record.Key]bool{}
 	for _, c := range changes {
 		if c.Key.Kind == record.KindEndpoints && c.Key.Cluster == o.cluster {
@@ -164,11 +167,11 @@ func (o *EdgeEndpoints) compare(changes []store.Change, news bool) {
 	o.compiler.UpdateReferenced(needed)
 	for k, exists := range needed {
 		delete(o.newerInStore, k)
-		if news && exists && o.synced && o.compared {
+		if justChanged && exists && o.synced && o.comparedWithStore {
 			o.newerInStore[k], o.needsProbe = true, true
 		}
 	}
-	o.serve(slices.Collect(maps.Keys(needed)))
+	o.serveLocalEndpoints(slices.Collect(maps.Keys(needed)))
 }
 
 func (o *EdgeEndpoints) isDisconnected() bool { return o.IsConnected != nil && !o.IsConnected() }
@@ -179,7 +182,8 @@ func (o *EdgeEndpoints) updateFallback() {
 	deaf := o.isDisconnected()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	// Calling LastContact makes the source probe its watches at once.
+	// The group has seen changes that this replica has not, so its watches may be dead. Calling LastContact makes the
+	// source probe them at once; the canceled context avoids waiting for the result.
 	if o.needsProbe && len(o.newerInStore) > 0 && o.LastContact != nil {
 		ended, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -190,12 +194,12 @@ func (o *EdgeEndpoints) updateFallback() {
 	if !deaf {
 		keys, o.servedFromStore = o.servedFromStore, map[record.Key]bool{}
 	}
-	o.serve(slices.Collect(maps.Keys(keys)))
+	o.serveLocalEndpoints(slices.Collect(maps.Keys(keys)))
 }
 
-// serve serves the locally compiled version of each endpoints record in keys, if it differs from the stored version.
+// serveLocalEndpoints serves the locally compiled version of each endpoints record in keys, if it differs from the stored version.
 // The caller holds mu.
-func (o *EdgeEndpoints) serve(keys []record.Key) {
+func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 	if !o.synced {
 		return
 	}
@@ -221,8 +225,8 @@ func (o *EdgeEndpoints) serve(keys []record.Key) {
 			}
 		}
 		o.overridden[k] = true
-		o.seq++
-		out = append(out, shard.EndpointUpdate{Key: k, Epoch: o.pipe.epoch(k), Seq: o.seq, After: math.MaxUint64,
+		o.lastUpdateSeq++
+		out = append(out, shard.EndpointUpdate{Key: k, Epoch: o.pipe.shardEpochOf(k), Seq: o.lastUpdateSeq, After: math.MaxUint64,
 			Payload: put.Payload})
 	}
 	if len(out) > 0 {

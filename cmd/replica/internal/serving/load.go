@@ -21,23 +21,23 @@ import (
 // because that cluster is read from the store later. Until a cluster is loaded, it is not complete (complete.go), and
 // its proxies wait.
 
-// loadBatchSize is the number of records that one step loads of a cluster that no proxy waits for. Between steps, the
-// pipeline serves changes and loads more urgent clusters.
+// loadBatchSize is the number of records that are loaded in one step, unless a proxy waits for their cluster. Between
+// steps, the pipeline serves changes and loads more urgent clusters.
 const loadBatchSize = 512
 
 // loadPriority orders the clusters that are not loaded yet. Higher priorities are loaded first.
 type loadPriority int
 
 const (
-	priorityIdle loadPriority = iota
-	priorityTask
-	priorityProxy
+	priorityNoWaiter loadPriority = iota
+	priorityTaskWaiting
+	priorityProxyWaiting
 	priorityGlobal // for the records that belong to no cluster
 )
 
 // batchSize returns how many records of a cluster are assembled in one step.
 func (u loadPriority) batchSize() int {
-	if u < priorityProxy {
+	if u < priorityProxyWaiting {
 		return loadBatchSize
 	}
 	return math.MaxInt
@@ -50,8 +50,8 @@ type loadQueue struct {
 	pending map[string]*pendingCluster // the key "" is for the records that belong to no cluster
 	order   []*pendingCluster          // among equal priorities, earlier clusters are loaded first
 
-	inLongStep atomic.Bool     // a step is reading a cluster, or assembling more than loadBatchSize records
-	complete   map[string]bool // clusters that are complete in the store, but are not loaded yet
+	inLongStep      atomic.Bool     // a step is reading a cluster, or assembling more than loadBatchSize records
+	completeInStore map[string]bool // clusters that are complete in the store, but are not loaded yet
 	preloadState
 }
 
@@ -60,13 +60,13 @@ type pendingCluster struct {
 	priority loadPriority  // guarded by loadQueue.mu
 	done     chan struct{} // closed once the cluster is served
 
-	unassembled []store.Change     // the records that were read, but are not assembled yet
-	changed     map[store.Key]bool // records that changed after they were read; nil until the cluster is read
+	unassembled      []store.Change     // the records that were read, but are not assembled yet
+	changedSinceRead map[store.Key]bool // records that changed after they were read; nil until the cluster is read
 }
 
 // begin queues the clusters for loading, together with the records that belong to no cluster.
 func (l *loadQueue) begin(clusters []string) {
-	l.pending, l.complete = map[string]*pendingCluster{}, map[string]bool{}
+	l.pending, l.completeInStore = map[string]*pendingCluster{}, map[string]bool{}
 	for _, name := range append([]string{""}, clusters...) {
 		l.pending[name] = &pendingCluster{name: name, done: make(chan struct{})}
 		l.order = append(l.order, l.pending[name])
@@ -74,8 +74,8 @@ func (l *loadQueue) begin(clusters []string) {
 	l.pending[""].priority = priorityGlobal
 }
 
-// prioritize raises the priority of a cluster to at least u. It returns a channel that is closed once the cluster is
-// served, or nil if the cluster is served already.
+// prioritize raises the priority of a cluster to at least the given one. It returns a channel that is closed once the
+// cluster is served, or nil if the cluster is served already.
 func (l *loadQueue) prioritize(cluster string, u loadPriority) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,11 +96,13 @@ func (l *loadQueue) prioritize(cluster string, u loadPriority) <-chan struct{} {
 // prioritizeFleet implements xds.Config.Loaded.
 func (l *loadQueue) prioritizeFleet(fleet string) <-chan struct{} {
 	cluster, _, _ := record.SplitName(fleet)
-	return l.prioritize(cluster, priorityProxy)
+	return l.prioritize(cluster, priorityProxyWaiting)
 }
 
 // isPending reports whether a cluster is not served yet.
-func (l *loadQueue) isPending(cluster string) bool { return l.prioritize(cluster, priorityIdle) != nil }
+func (l *loadQueue) isPending(cluster string) bool {
+	return l.prioritize(cluster, priorityNoWaiter) != nil
+}
 
 // next returns the pending cluster with the highest priority, or nil if none is left.
 func (l *loadQueue) next() (next *pendingCluster, u loadPriority) {
@@ -122,33 +124,34 @@ func (l *loadQueue) remove(c *pendingCluster) {
 	l.order = slices.DeleteFunc(l.order, func(other *pendingCluster) bool { return other == c })
 }
 
-// restart discards the records that were read for pending clusters, because the state is being rebuilt.
-func (l *loadQueue) restart() {
+// discardReadRecords discards the records that were read for pending clusters, because the state is being rebuilt.
+func (l *loadQueue) discardReadRecords() {
 	for _, c := range l.pending {
-		c.unassembled, c.changed = nil, nil
+		c.unassembled, c.changedSinceRead = nil, nil
 	}
-	clear(l.complete)
+	clear(l.completeInStore)
 	l.preloadState = preloadState{}
 }
 
-// admitChange reports whether a change to record k at index must be assembled now. If k's cluster is partly loaded, it
-// also marks the copy of k that was read earlier as outdated.
+// admitChange reports whether a change to record k at index must be assembled now, rather than when its cluster is
+// loaded. If the cluster is partly loaded, admitChange also notes that the version of the record that was read for
+// loading is outdated.
 func (l *loadQueue) admitChange(k store.Key, index uint64) bool {
-	if asOf, ok := l.preloaded[k]; ok {
+	if asOf, ok := l.preloadedAtIndex[k]; ok {
 		return index > asOf
 	}
 	c := l.pending[k.Cluster]
-	if c != nil && c.changed != nil {
-		c.changed[k] = true
+	if c != nil && c.changedSinceRead != nil {
+		c.changedSinceRead[k] = true
 	}
-	return c == nil || c.changed != nil
+	return c == nil || c.changedSinceRead != nil
 }
 
 // prepare initializes the pipeline, queues the store's clusters for loading, and runs Config.Check on the records.
 func (p *Pipeline) prepare(records []*store.Record) error {
 	p.lastProposal, p.progressChanged, p.rebuilt = map[store.Key]proposalID{}, make(chan struct{}), make(chan struct{}, 1)
-	p.confirmState.recheck = make(chan struct{}, 1)
-	p.events, p.cancel = p.db.Subscribe()
+	p.confirmState.recheckNeeded = make(chan struct{}, 1)
+	p.events, p.unsubscribe = p.db.Subscribe()
 	p.rebuildIndex, p.servedIndex = p.db.Applied(), p.db.Applied()
 	p.state, p.drainIndex = p.newState()
 	p.lastChange, p.needsFullUpdate = map[string]uint64{}, map[string]bool{}
@@ -169,7 +172,7 @@ func (p *Pipeline) Load() {
 	for c, _ := p.loadQueue.next(); c != nil; c, _ = p.loadQueue.next() {
 		if err := p.loadStep(context.Background(), c, math.MaxInt); err != nil {
 			p.log.Error("a member cluster is not served", "cluster", c.name, "err", err)
-			c.unassembled, c.changed = nil, nil // The cluster must be read again.
+			c.unassembled, c.changedSinceRead = nil, nil // The cluster must be read again.
 			return
 		}
 	}
@@ -179,19 +182,19 @@ func (p *Pipeline) Load() {
 // assembles a batch of them.
 func (p *Pipeline) loadStep(ctx context.Context, c *pendingCluster, most int) error {
 	n := min(len(c.unassembled), most)
-	p.loadQueue.inLongStep.Store(n > loadBatchSize || c.changed == nil)
+	p.loadQueue.inLongStep.Store(n > loadBatchSize || c.changedSinceRead == nil)
 	defer p.loadQueue.inLongStep.Store(false)
-	if c.changed == nil {
+	if c.changedSinceRead == nil {
 		return p.readCluster(ctx, c)
 	}
 	records := slices.DeleteFunc(c.unassembled[:n], func(r store.Change) bool {
-		_, borrowed := p.loadQueue.preloaded[r.Key]
-		return borrowed || c.changed[r.Key]
+		_, borrowed := p.loadQueue.preloadedAtIndex[r.Key]
+		return borrowed || c.changedSinceRead[r.Key]
 	})
 	c.unassembled = c.unassembled[n:]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	changes, err := p.changesOf(records)
+	changes, err := p.assemblyChangesOf(records)
 	if err != nil {
 		return err
 	}
@@ -219,20 +222,21 @@ func (p *Pipeline) readCluster(ctx context.Context, c *pendingCluster) error {
 	if err != nil {
 		return fmt.Errorf("reading the route store: %w", err)
 	}
-	if err := p.stepTo(ctx, index); err != nil {
+	if err := p.serveEventsUpTo(ctx, index); err != nil {
 		return err
 	}
-	if p.servedIndex == index { // A rebuild may have gone further.
+	// If a rebuild has advanced the state beyond the snapshot, the cluster must be read again.
+	if p.servedIndex == index {
 		// Routes come last, so that each is evaluated only once.
-		c.unassembled, c.changed = append(others, routes...), map[store.Key]bool{}
+		c.unassembled, c.changedSinceRead = append(others, routes...), map[store.Key]bool{}
 	}
 	return nil
 }
 
 var errStoreClosed = errors.New("the route store is closed")
 
-// stepTo serves the store's events up to index, and no later events. The store must already have reached index.
-func (p *Pipeline) stepTo(ctx context.Context, index uint64) error {
+// serveEventsUpTo serves the store's events up to index, and no later events. The store must already have reached index.
+func (p *Pipeline) serveEventsUpTo(ctx context.Context, index uint64) error {
 	var events []store.Event
 	for at := p.servedIndex; at < index; {
 		select {
@@ -252,8 +256,8 @@ func (p *Pipeline) stepTo(ctx context.Context, index uint64) error {
 func (p *Pipeline) finishLoading(c *pendingCluster) {
 	p.loadQueue.remove(c)
 	if c.name == "" {
-		p.markComplete(slices.Collect(maps.Keys(p.loadQueue.complete))...)
-	} else if p.loadQueue.complete[c.name] {
+		p.markComplete(slices.Collect(maps.Keys(p.loadQueue.completeInStore))...)
+	} else if p.loadQueue.completeInStore[c.name] {
 		p.markComplete(c.name)
 	}
 	close(c.done)
@@ -263,24 +267,27 @@ func (p *Pipeline) finishLoading(c *pendingCluster) {
 	}
 }
 
-// changesOf converts stored records to assembly input, and adds their dependencies from pending clusters. If records
+// assemblyChangesOf converts stored records to assembly input, and adds their dependencies from pending clusters. If records
 // includes deletions, the caller holds mu.
-func (p *Pipeline) changesOf(records []store.Change) ([]assemble.Change, error) {
+func (p *Pipeline) assemblyChangesOf(records []store.Change) ([]assemble.Change, error) {
 	changes := make([]assemble.Change, len(records))
 	for i, r := range records {
 		changes[i] = p.convertChange(r)
 	}
 	borrowed, err := p.preloadDependencies(records)
-	return newestOf(append(changes, borrowed...)), err
+	return lastChangePerRecord(append(changes, borrowed...)), err
 }
 
 // PrioritizeCluster moves a cluster to the front of the load queue, because a proxy waits for it.
-func (p *Pipeline) PrioritizeCluster(cluster string) { p.loadQueue.prioritize(cluster, priorityProxy) }
+func (p *Pipeline) PrioritizeCluster(cluster string) {
+	p.loadQueue.prioritize(cluster, priorityProxyWaiting)
+}
 
 // AwaitCluster waits until one member cluster is served up to an index. If the cluster is not loaded yet, the call
-// raises its priority. If cluster is empty, AwaitCluster waits only for the clusters that are loaded already.
+// raises its priority. If the cluster name is "", AwaitCluster waits only until the clusters that are loaded already
+// are served up to the index.
 func (p *Pipeline) AwaitCluster(ctx context.Context, cluster string, index uint64) error {
-	if loaded := p.loadQueue.prioritize(cluster, priorityTask); loaded != nil {
+	if loaded := p.loadQueue.prioritize(cluster, priorityTaskWaiting); loaded != nil {
 		select {
 		case <-loaded:
 		case <-ctx.Done():

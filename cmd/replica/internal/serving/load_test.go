@@ -15,7 +15,7 @@ import (
 func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
 	l := &loadQueue{}
 	l.begin([]string{"a", "b", "c", "d", "e"})
-	l.prioritize("b", priorityTask)
+	l.prioritize("b", priorityTaskWaiting)
 	awaited := l.prioritizeFleet("e/default/gw")
 	l.prioritizeFleet("d/default/gw")
 	if l.prioritizeFleet("e/default/other") != awaited {
@@ -53,7 +53,7 @@ func TestProxiesWaitWhileAReplicaStarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.cancel)
+	t.Cleanup(s.unsubscribe)
 	next := replicatest.WatchListeners(t, s.Server())
 	<-asked
 	if n := len(s.Server().Proxies()); n != 0 {

@@ -22,9 +22,10 @@ import (
 const OwnerCall = "current-endpoints"
 
 const (
-	ownerTimeout   = time.Second            // limit for one call, including the wait for the answer's index
-	contactTimeout = 200 * time.Millisecond // how long an owner delays its answer to probe its clusters
-	roundInterval  = 50 * time.Millisecond  // minimum time between calls to one owner, however many proxies wait
+	// limit for one call, including the wait until this replica has served the index in the answer
+	ownerCallTimeout     = time.Second
+	clusterProbeTimeout  = 200 * time.Millisecond // how long an owner delays its answer to probe its clusters
+	minOwnerCallInterval = 50 * time.Millisecond  // minimum time between calls to one owner, however many proxies wait
 )
 
 // ownerAnswer is the response to OwnerCall. It describes the shards for which the owner is up to date
@@ -39,20 +40,20 @@ type ownerAnswer struct {
 	Following []store.Shard `json:"following,omitempty"`
 }
 
-// confirmation states that a shard's owner has endpoints that are at least as new as the cluster's endpoints at asOf.
-type confirmation struct {
+// shardConfirmation states that a shard's owner has endpoints that are at least as new as the cluster's endpoints at asOf.
+type shardConfirmation struct {
 	store.Shard
 	asOf     time.Time
 	compiled bool // the owner has also compiled the shard's other records
 }
 
-// supersedes reports whether the owner already has the endpoints of the update a, or newer endpoints.
-func (c confirmation) supersedes(a uncommittedUpdate) bool {
+// supersedes reports whether the confirming owner already has the endpoints of the given update, or newer endpoints.
+func (c shardConfirmation) supersedes(a uncommittedUpdate) bool {
 	return c.Covers(a.Key) && (c.Epoch == a.Epoch || c.Epoch > a.Epoch && !c.asOf.Before(a.arrivedAt))
 }
 
-// confirmations holds the answer of an owner, by member cluster.
-type confirmations map[string][]confirmation
+// confirmationsByCluster holds the answer of an owner, by member cluster.
+type confirmationsByCluster map[string][]shardConfirmation
 
 // ShardOwner is the part of shard.Manager that HandleOwner needs.
 type ShardOwner interface {
@@ -72,7 +73,7 @@ func (p *Pipeline) HandleOwner(m ShardOwner) func(context.Context, string, []byt
 			return nil, fmt.Errorf("decoding a request to a shard's owner: %w", err)
 		}
 		following, theirs := m.Following()
-		return p.encodeOwnerAnswer(byCluster(shards).inClusters(clusters), byCluster(following).inClusters(clusters),
+		return p.encodeOwnerAnswer(newShardSet(shards).inClusters(clusters), newShardSet(following).inClusters(clusters),
 			max(index, theirs))
 	}
 }
@@ -83,7 +84,7 @@ func (p *Pipeline) AnswerAsOwner(shards []store.Shard, index uint64) ([]byte, er
 }
 
 func (p *Pipeline) encodeOwnerAnswer(shards, following []store.Shard, index uint64) ([]byte, error) {
-	own := byCluster(slices.Concat(shards, following))
+	own := newShardSet(slices.Concat(shards, following))
 	unheard := p.unheard(own)
 	p.mu.RLock()
 	out := ownerAnswer{Shards: shards, Index: max(index, p.servedIndex), Unheard: unheard, Following: following}
@@ -96,13 +97,14 @@ func (p *Pipeline) encodeOwnerAnswer(shards, following []store.Shard, index uint
 	return json.Marshal(out)
 }
 
-// unheard probes the clusters of the shards, and returns the value of ownerAnswer.Unheard.
+// unheard probes the member clusters of the shards. It returns, by cluster, how long before this call the last contact
+// with the cluster was.
 func (p *Pipeline) unheard(shards shardSet) map[string]time.Duration {
 	if p.confirmState.lastContact == nil {
 		return nil
 	}
 	asked, out := time.Now(), map[string]time.Duration{}
-	ctx, cancel := context.WithTimeout(context.Background(), contactTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), clusterProbeTimeout)
 	defer cancel()
 	var all sync.WaitGroup
 	var mu sync.Mutex
@@ -120,7 +122,7 @@ func (p *Pipeline) unheard(shards shardSet) map[string]time.Duration {
 
 // ownerClient sends OwnerCall to one replica. Concurrent callers share the calls.
 type ownerClient struct {
-	rounds *sharedCall[confirmations]
+	calls *sharedCall[confirmationsByCluster]
 
 	mu      sync.Mutex
 	waiters map[string]int // number of waiting callers, by member cluster
@@ -145,10 +147,10 @@ func (o *ownerClient) awaitedClusters() []string {
 
 // confirm returns the owner's confirmations for the clusters. They come from a remote call that starts after confirm is
 // called.
-func (o *ownerClient) confirm(ctx context.Context, clusters []string) (out []confirmation) {
+func (o *ownerClient) confirm(ctx context.Context, clusters []string) (out []shardConfirmation) {
 	o.addWaiters(clusters, 1)
 	defer o.addWaiters(clusters, -1)
-	answer, _ := o.rounds.do(ctx)
+	answer, _ := o.calls.do(ctx)
 	for _, cluster := range clusters {
 		out = append(out, answer[cluster]...)
 	}
@@ -156,23 +158,23 @@ func (o *ownerClient) confirm(ctx context.Context, clusters []string) (out []con
 }
 
 func (p *Pipeline) ownerClientFor(replica string) *ownerClient {
-	if known, ok := p.confirmState.owners.Load(replica); ok {
+	if known, ok := p.confirmState.ownerClients.Load(replica); ok {
 		return known.(*ownerClient)
 	}
 	o := &ownerClient{waiters: map[string]int{}}
-	o.rounds = newSharedCall(roundInterval, func(ctx context.Context) confirmations {
+	o.calls = newSharedCall(minOwnerCallInterval, func(ctx context.Context) confirmationsByCluster {
 		answer, err := p.askOwner(ctx, replica, o.awaitedClusters())
 		if err != nil {
 			p.log.Debug("an owner has not confirmed its endpoints", "replica", replica, "err", err)
 		}
 		return answer
 	})
-	known, _ := p.confirmState.owners.LoadOrStore(replica, o)
+	known, _ := p.confirmState.ownerClients.LoadOrStore(replica, o)
 	return known.(*ownerClient)
 }
 
 // askOwners calls the owners of the shards. It returns their confirmations for all shards in the same clusters.
-func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirmed []confirmation) {
+func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirmed []shardConfirmation) {
 	questions := map[string]shardSet{} // by replica
 	for _, s := range shards {
 		if replica := shard.ReplicaOf(s.Owner); replica != "" {
@@ -182,7 +184,7 @@ func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirm
 			questions[replica].add(s)
 		}
 	}
-	answers := make(chan []confirmation)
+	answers := make(chan []shardConfirmation)
 	for replica, asked := range questions {
 		go func() { answers <- p.ownerClientFor(replica).confirm(ctx, slices.Collect(maps.Keys(asked))) }()
 	}
@@ -194,8 +196,8 @@ func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirm
 
 // askOwner fetches the endpoints of a replica's shards in the given clusters, and serves them. It returns the confirmed
 // shards.
-func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []string) (confirmations, error) {
-	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
+func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []string) (confirmationsByCluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, ownerCallTimeout)
 	defer cancel()
 	outdated, asked := p.copyUncommitted(), time.Now()
 	body, err := json.Marshal(clusters)
@@ -212,9 +214,9 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	if err := p.AwaitCluster(ctx, "", answer.Index); err != nil {
 		return nil, err
 	}
-	confirmed := p.confirmedBy(answer, asked)
+	confirmed := p.confirmationsFrom(answer, asked)
 	mayBeNewer := func(k store.Key, a uncommittedUpdate) bool {
-		return !slices.ContainsFunc(confirmed[k.Cluster], func(c confirmation) bool { return c.supersedes(a) })
+		return !slices.ContainsFunc(confirmed[k.Cluster], func(c shardConfirmation) bool { return c.supersedes(a) })
 	}
 	answer.Updates = slices.DeleteFunc(answer.Updates, func(a shard.EndpointUpdate) bool {
 		served, ok := outdated[a.Key]
@@ -238,25 +240,25 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	return confirmed, nil
 }
 
-// confirmedBy returns a confirmation for each shard in the answer that has the same epoch in this replica's store.
-func (p *Pipeline) confirmedBy(answer ownerAnswer, asked time.Time) confirmations {
-	confirmed := confirmations{}
-	compiled, claimed := byCluster(answer.Shards), byCluster(slices.Concat(answer.Shards, answer.Following))
+// confirmationsFrom returns a confirmation for each shard in the answer that has the same epoch in this replica's store.
+func (p *Pipeline) confirmationsFrom(answer ownerAnswer, asked time.Time) confirmationsByCluster {
+	confirmed := confirmationsByCluster{}
+	compiled, claimed := newShardSet(answer.Shards), newShardSet(slices.Concat(answer.Shards, answer.Following))
 	for cluster := range claimed {
 		asOf := asked.Add(-answer.Unheard[cluster])
 		for _, s := range p.db.Shards(cluster) {
 			if claimed.has(s) {
-				confirmed[cluster] = append(confirmed[cluster], confirmation{s, asOf, compiled.has(s)})
+				confirmed[cluster] = append(confirmed[cluster], shardConfirmation{s, asOf, compiled.has(s)})
 			}
 		}
 	}
 	return confirmed
 }
 
-// shardSet holds shards by member cluster. Adding to it does not change a shallow copy.
+// shardSet holds shards by member cluster. A copy made with maps.Clone is not affected by later additions.
 type shardSet map[string][]store.Shard
 
-func byCluster(shards []store.Shard) shardSet {
+func newShardSet(shards []store.Shard) shardSet {
 	out := shardSet{}
 	for _, s := range shards {
 		out[s.Cluster] = append(out[s.Cluster], s)

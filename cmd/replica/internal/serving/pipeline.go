@@ -24,27 +24,27 @@ import (
 
 // Pipeline turns committed records into xDS resources. It needs no leader, no quorum and no Kubernetes API.
 type Pipeline struct {
-	db            *store.Store
-	server        *xds.Server
-	decrypt       func(sealed, additional []byte) ([]byte, error)
-	issuer        *Issuer                   // nil if there is no traffic between clusters
-	checkRecord   func(*store.Record) error // see Config.Check
-	touchStatus   func(keys []record.Key)   // see Config.Touch
-	touchBackends func(keys []record.Key)   // see Config.Selects
-	onDelta       func(assemble.Delta)      // see Config.Changed
-	log           *slog.Logger
+	db                 *store.Store
+	server             *xds.Server
+	decrypt            func(sealed, additional []byte) ([]byte, error)
+	issuer             *Issuer                   // nil if there is no traffic between clusters
+	checkRecord        func(*store.Record) error // see Config.Check
+	markStatusStale    func(keys []record.Key)   // see Config.Touch
+	markXBackendsStale func(keys []record.Key)   // see Config.Selects
+	onDelta            func(assemble.Delta)      // see Config.Changed
+	log                *slog.Logger
 
 	onStep func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
 	monitor      *standing.Monitor // may be nil
-	completeness completeness
+	completeness completenessTracker
 	loadQueue    loadQueue
 	confirmState confirmState
-	scopeUsers   scopeUsers
+	scopeUsers   scopedRouteUsers
 	unreadCerts  unreadCerts // used only by the goroutine that applies changes
 
-	// mu is held for a whole step. Queries of state do not hold mu, because they would delay uncommitted endpoints.
-	// state has its own lock.
+	// mu is held for a whole step, in which a batch of store events is assembled and served. Queries of the state field
+	// do not hold mu, because they would delay uncommitted endpoints; assemble.State has its own lock.
 	mu     sync.RWMutex
 	state  *assemble.State
 	config assemble.Config
@@ -56,7 +56,7 @@ type Pipeline struct {
 	rebuildIndex    uint64                          // index of the last rebuild
 	drainIndex      uint64                          // index of the newest drain that the last rebuild read
 	rebuilt         chan struct{}                   // signaled after a rebuild
-	cancel          func()
+	unsubscribe     func()
 	events          <-chan store.Event
 
 	// The fields below change only while both mu and progressMu are held. Waiters take only progressMu, so a step does
@@ -73,7 +73,7 @@ func (p *Pipeline) rebuild() error {
 	// Read this before the scan: a cluster that becomes complete later causes an event.
 	clusters := CompleteClusters(p.db)
 	p.unreadCerts = unreadCerts{changed: true}
-	p.loadQueue.restart()
+	p.loadQueue.discardReadRecords()
 	var records []store.Change
 	index, err := p.db.Snapshot(func(c store.Change) error {
 		if p.loadQueue.admitChange(c.Key, c.Index) {
@@ -87,7 +87,7 @@ func (p *Pipeline) rebuild() error {
 	if err != nil {
 		return fmt.Errorf("reading the route store: %w", err)
 	}
-	changes, err := p.changesOf(records)
+	changes, err := p.assemblyChangesOf(records)
 	if err != nil {
 		return err
 	}
@@ -98,8 +98,9 @@ func (p *Pipeline) rebuild() error {
 	old := p.lastChange
 	p.state, p.lastChange, p.needsFullUpdate, p.rebuildIndex = state, map[string]uint64{}, map[string]bool{}, index
 	p.drainIndex = drained
-	if len(p.uncommitted) > 0 { // They may be older or newer than the snapshot.
-		loop.Notify(p.confirmState.recheck)
+	// The uncommitted endpoints may be older or newer than the snapshot, so ask their owners.
+	if len(p.uncommitted) > 0 {
+		loop.Notify(p.confirmState.recheckNeeded)
 	}
 	p.publish(logSpan{first: index}, delta)
 	for fleet := range old {
@@ -176,7 +177,7 @@ func (p *Pipeline) await(ctx context.Context, index uint64, all bool) error {
 
 // Run loads the clusters that are not loaded yet, and serves committed changes until ctx is done.
 func (p *Pipeline) Run(ctx context.Context) error {
-	defer p.cancel()
+	defer p.unsubscribe()
 	var work sync.WaitGroup
 	defer work.Wait()
 	asking, stop := context.WithCancel(ctx)
@@ -190,7 +191,7 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClusters) })
 	}
 	for {
-		if err := p.advance(ctx); ctx.Err() != nil || errors.Is(err, errStoreClosed) {
+		if err := p.serveEventsAndLoad(ctx); ctx.Err() != nil || errors.Is(err, errStoreClosed) {
 			return nil
 		} else if err != nil {
 			return err
@@ -198,9 +199,9 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// advance serves the queued events, and then does one step of loading a cluster. If all clusters are loaded, it waits
+// serveEventsAndLoad serves the queued events, and then does one step of loading a cluster. If all clusters are loaded, it waits
 // for an event.
-func (p *Pipeline) advance(ctx context.Context) error {
+func (p *Pipeline) serveEventsAndLoad(ctx context.Context) error {
 	if len(p.loadQueue.pending) == 0 || len(p.events) > 0 {
 		select {
 		case <-ctx.Done():
@@ -222,7 +223,7 @@ func (p *Pipeline) advance(ctx context.Context) error {
 
 // convertChange converts a stored record to assembly input. For a deletion, the caller holds mu.
 func (p *Pipeline) convertChange(c store.Change) assemble.Change {
-	p.dropDeleted(c)
+	p.forgetIfDeleted(c)
 	p.unreadCerts.observe(c)
 	out, r := assemble.Change{Key: c.Key}, c.Record
 	if r == nil || record.IsPlaceholder(r.Cur.Payload) {
@@ -268,11 +269,11 @@ func (p *Pipeline) publish(at logSpan, d assemble.Delta) {
 		p.completeness.setAwaitingCerts(p.unreadCerts.waitingFleets())
 		p.unreadCerts.changed = false
 	}
-	if p.touchStatus != nil {
-		contain.Do(p.log, "marking statuses", func() { p.touchStatus(d.Status) })
+	if p.markStatusStale != nil {
+		contain.Do(p.log, "marking statuses", func() { p.markStatusStale(d.Status) })
 	}
-	if p.touchBackends != nil {
-		contain.Do(p.log, "marking XBackends", func() { p.touchBackends(d.Selections) })
+	if p.markXBackendsStale != nil {
+		contain.Do(p.log, "marking XBackends", func() { p.markXBackendsStale(d.Selections) })
 	}
 	if p.onDelta != nil {
 		contain.Do(p.log, "observing a change", func() { p.onDelta(d) })
@@ -284,10 +285,10 @@ func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 	if p.needsFullUpdate[f.Fleet] && !f.Gone {
 		f.Whole, f.Resources = true, p.state.Resources(f.Fleet)
 	}
-	done := p.recoverForFleet(f.Fleet, func() {
+	done := p.runRecoveringForFleet(f.Fleet, func() {
 		u := xds.Update{Fleet: f.Fleet, First: first, Index: index, Deleted: f.Gone, Full: f.Whole}
 		for _, r := range f.Resources {
-			if r, ok := p.unseal(p.withUncommitted(f.Fleet, r)); ok {
+			if r, ok := p.prepareForSending(p.withUncommitted(f.Fleet, r)); ok {
 				u.Resources = append(u.Resources, r)
 			}
 		}
@@ -299,9 +300,9 @@ func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 	}
 }
 
-// recoverForFleet runs f for one fleet and recovers from a panic. A panic then affects only that fleet, whose proxies
-// keep their configuration. recoverForFleet reports whether f returned normally.
-func (p *Pipeline) recoverForFleet(fleet string, f func()) (done bool) {
+// runRecoveringForFleet runs f for one fleet and recovers from a panic. A panic then affects only that fleet, whose proxies
+// keep their configuration. runRecoveringForFleet reports whether f returned normally.
+func (p *Pipeline) runRecoveringForFleet(fleet string, f func()) (done bool) {
 	defer func() {
 		if crash := recover(); crash != nil {
 			p.log.Error("a change was not sent to the proxies of a fleet; they receive it with the next one, and "+
@@ -327,7 +328,8 @@ func (p *Pipeline) Assembled() *assemble.State {
 	return p.state
 }
 
-// trialResource returns a resource as it would be if the records in refuse were pinned to earlier versions.
+// trialResource returns a resource as it would be if the records that are listed in the last argument were pinned to
+// earlier versions.
 func (p *Pipeline) trialResource(fleet string, t resource.Type, name string,
 	refuse map[string]string) (resource.Resource, bool) {
 	p.mu.RLock()
@@ -336,12 +338,12 @@ func (p *Pipeline) trialResource(fleet string, t resource.Type, name string,
 	if !ok {
 		return r, false
 	}
-	return p.unseal(r)
+	return p.prepareForSending(r)
 }
 
-// unseal returns a resource in the form in which it is sent: it decrypts a sealed secret, and issues the certificates
+// prepareForSending returns a resource in the form in which it is sent: it decrypts a sealed secret, and issues the certificates
 // for traffic between clusters. It returns false if that fails.
-func (p *Pipeline) unseal(r resource.Resource) (resource.Resource, bool) {
+func (p *Pipeline) prepareForSending(r resource.Resource) (resource.Resource, bool) {
 	if r.Issue != resource.None {
 		if p.issuer == nil {
 			return r, false
@@ -355,7 +357,7 @@ func (p *Pipeline) unseal(r resource.Resource) (resource.Resource, bool) {
 	if !r.Sealed {
 		return r, true
 	}
-	plain, err := p.decrypt(slices.Concat(r.Bytes...), secretContext(r.Name))
+	plain, err := p.decrypt(slices.Concat(r.Bytes...), secretAdditionalData(r.Name))
 	if err != nil {
 		p.log.Error("a sealed secret cannot be opened: its listener is not served. Give this replica the seal key "+
 			"of its group", "secret", r.Name, "err", err)
@@ -365,8 +367,9 @@ func (p *Pipeline) unseal(r resource.Resource) (resource.Resource, bool) {
 	return r, true
 }
 
-// secretContext returns translate.SecretContext of the record that an SDS name (cluster/namespace/name) refers to.
-func secretContext(name string) []byte {
+// secretAdditionalData returns the additional authenticated data (translate.SecretContext) for decrypting the Secret
+// record that an SDS name (cluster/namespace/name) refers to.
+func secretAdditionalData(name string) []byte {
 	cluster, namespace, secret := record.SplitName(name)
 	return translate.SecretContext(record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindSecret,
 		Name: secret})
@@ -484,7 +487,8 @@ func (p *Pipeline) CrossesClusters(fleet string) bool {
 	return ok
 }
 
-// Preview returns the reasons why requests would fail if the version c of a route were served now.
+// Preview returns the reasons why requests would fail if the route with the given key were served with the given
+// content now.
 func (p *Pipeline) Preview(key record.Key, c store.Content) []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

@@ -28,7 +28,7 @@ func newPipeline(t *testing.T, c *replicatest.Store) *Pipeline {
 		t.Fatal(err)
 	}
 	p.Load()
-	t.Cleanup(p.cancel)
+	t.Cleanup(p.unsubscribe)
 	return p
 }
 
@@ -207,7 +207,7 @@ func TestUnreadableRecordIsSetAside(t *testing.T) {
 func TestPanicOfAnObserverCostsNothing(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
-	p.touchStatus, p.touchBackends = func([]record.Key) { panic("injected") }, func([]record.Key) { panic("injected") }
+	p.markStatusStale, p.markXBackendsStale = func([]record.Key) { panic("injected") }, func([]record.Key) { panic("injected") }
 	p.onDelta = func(assemble.Delta) { panic("injected") }
 	p.onStep = func([]store.Event, time.Time, map[string]uint64) { panic("injected") }
 	next, state := replicatest.WatchListeners(t, p.server), p.Assembled()

@@ -11,38 +11,38 @@ import (
 // record.Placeholder). Their proxies may still have those certificates from an earlier group, and must keep them. The
 // fleets of these Gateways therefore stay incomplete, while the rest of the cluster is served.
 type unreadCerts struct {
-	certificates map[store.Key]bool        // secrets and CA certificates that are only placeholders
-	gateways     map[store.Key][]store.Key // the records that each Gateway refers to
-	changed      bool
+	placeholders  map[store.Key]bool        // secrets and CA certificates that are only placeholders
+	refsByGateway map[store.Key][]store.Key // the records that each Gateway refers to
+	changed       bool
 }
 
-// observe updates u with a change from the store.
+// observe tracks the placeholders and the Gateways' references through one change from the store.
 func (u *unreadCerts) observe(c store.Change) {
-	if u.gateways == nil {
-		u.certificates, u.gateways = map[store.Key]bool{}, map[store.Key][]store.Key{}
+	if u.refsByGateway == nil {
+		u.placeholders, u.refsByGateway = map[store.Key]bool{}, map[store.Key][]store.Key{}
 	}
 	switch kind := c.Key.Kind; {
 	case kind == record.KindGateway && c.Record == nil:
-		delete(u.gateways, c.Key)
+		delete(u.refsByGateway, c.Key)
 	case kind == record.KindGateway:
-		u.gateways[c.Key] = c.Record.Cur.Refs
+		u.refsByGateway[c.Key] = c.Record.Cur.Refs
 	case kind != record.KindSecret && kind != record.KindTrust:
 		return
 	case c.Record != nil && record.IsPlaceholder(c.Record.Cur.Payload):
-		u.certificates[c.Key] = true
+		u.placeholders[c.Key] = true
 	default:
-		delete(u.certificates, c.Key)
+		delete(u.placeholders, c.Key)
 	}
 	u.changed = true
 }
 
 // waitingFleets returns the fleets that wait for a certificate.
 func (u *unreadCerts) waitingFleets() (out []string) {
-	if len(u.certificates) == 0 {
+	if len(u.placeholders) == 0 {
 		return nil
 	}
-	for k, refs := range u.gateways {
-		if slices.ContainsFunc(refs, func(r store.Key) bool { return u.certificates[r] }) {
+	for k, refs := range u.refsByGateway {
+		if slices.ContainsFunc(refs, func(r store.Key) bool { return u.placeholders[r] }) {
 			out = append(out, record.FleetName(k.Cluster, k.Namespace, k.Name))
 		}
 	}
@@ -50,7 +50,7 @@ func (u *unreadCerts) waitingFleets() (out []string) {
 }
 
 // setAwaitingCerts records which fleets wait for a certificate, and unblocks the fleets that no longer wait.
-func (c *completeness) setAwaitingCerts(fleets []string) {
+func (c *completenessTracker) setAwaitingCerts(fleets []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	next := map[string]chan struct{}{}

@@ -19,8 +19,8 @@ func (p *Pipeline) referralFunc(m *standing.Monitor) func(context.Context) xds.R
 	return func(ctx context.Context) xds.Referral {
 		for ctx.Err() == nil {
 			s, _ := checks.do(ctx)
-			// A replica that is not up to date may still be loading. Do not wait for it: it has nothing newer than the
-			// state that it loads.
+			// A healthy replica first serves everything that its store has applied. An unhealthy replica answers at
+			// once, even if it is still loading: waiting would give it nothing newer than the state on its disk.
 			if s != nil && (s.Problem != nil || p.AwaitCluster(ctx, "", p.db.Applied()) == nil) {
 				return s.Referral
 			}

@@ -9,11 +9,12 @@ import (
 )
 
 // sharedCall lets concurrent callers share the result of one call, because thousands of proxies may reconnect at once.
-// Unlike with singleflight, a caller gets only the result of a round that started after the caller arrived.
+// Each execution of the call is a round. Unlike with singleflight, a caller gets only the result of a round that
+// started after the caller arrived.
 type sharedCall[T any] struct {
-	call       func(context.Context) T
-	interval   time.Duration // minimum time between the starts of two rounds
-	roundCount atomic.Uint64
+	call        func(context.Context) T
+	minInterval time.Duration // minimum time between the starts of two rounds
+	roundCount  atomic.Uint64
 
 	lock       chan struct{} // holds a token during a round, and guards the fields below
 	lastStart  time.Time
@@ -21,7 +22,7 @@ type sharedCall[T any] struct {
 }
 
 func newSharedCall[T any](interval time.Duration, ask func(context.Context) T) *sharedCall[T] {
-	return &sharedCall[T]{call: ask, interval: interval, lock: make(chan struct{}, 1)}
+	return &sharedCall[T]{call: ask, minInterval: interval, lock: make(chan struct{}, 1)}
 }
 
 // do returns the result of a round that starts after do is called. ok is false if ctx ends first.
@@ -36,7 +37,7 @@ func (r *sharedCall[T]) do(ctx context.Context) (answer T, ok bool) {
 	if r.roundCount.Load() > before {
 		return r.lastResult, true
 	}
-	if !loop.Pause(ctx, r.interval-time.Since(r.lastStart)) {
+	if !loop.Pause(ctx, r.minInterval-time.Since(r.lastStart)) {
 		return answer, false
 	}
 	r.roundCount.Add(1)

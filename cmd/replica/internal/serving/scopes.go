@@ -6,19 +6,19 @@ import "sync"
 // configuration. A replica therefore keeps serving scoped routes as long as one of its proxies uses them, however small
 // the Gateway has become. This state is not stored: a reconnecting proxy tells the next replica which form it uses.
 
-// scopeUsers counts, by fleet, the streams whose proxies have scoped routes.
-type scopeUsers struct {
+// scopedRouteUsers counts, by fleet, the streams whose proxies have scoped routes.
+type scopedRouteUsers struct {
 	mu      sync.Mutex
 	streams map[string]int
 }
 
-func (u *scopeUsers) has(fleet string) bool {
+func (u *scopedRouteUsers) has(fleet string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.streams[fleet] > 0
 }
 
-func (u *scopeUsers) add(fleet string, more int) {
+func (u *scopedRouteUsers) add(fleet string, more int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.streams == nil {
@@ -30,21 +30,21 @@ func (u *scopeUsers) add(fleet string, more int) {
 	}
 }
 
-// keepScopes implements xds.Config.KeepScopes.
-func (p *Pipeline) keepScopes(fleet string) (release func()) {
+// keepScopedRoutes implements xds.Config.KeepScopes.
+func (p *Pipeline) keepScopedRoutes(fleet string) (release func()) {
 	p.scopeUsers.add(fleet, 1)
-	p.updateRouteForms(fleet)
+	p.updateRouteScoping(fleet)
 	return func() {
 		p.scopeUsers.add(fleet, -1)
 		if !p.scopeUsers.has(fleet) {
-			p.updateRouteForms(fleet)
+			p.updateRouteScoping(fleet)
 		}
 	}
 }
 
-// updateRouteForms serves a fleet's listeners with or without scoped routes, as its proxies need. No record has
+// updateRouteScoping serves a fleet's listeners with or without scoped routes, as its proxies need. No record has
 // changed, so the fleet keeps its index.
-func (p *Pipeline) updateRouteForms(fleet string) {
+func (p *Pipeline) updateRouteScoping(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d := p.state.Reform(fleet); len(d.Fleets) > 0 {

@@ -30,8 +30,8 @@ type Config struct {
 	// probes the cluster, and waits for the result until ctx ends. Nil means that changes always arrive.
 	Heard func(ctx context.Context, cluster string) time.Time
 
-	// The remaining fields may be nil. Touch, Selects and Changed are called during a step, so they must not call the
-	// pipeline.
+	// The remaining fields may be nil. Touch, Selects and Changed are called while the pipeline holds its lock, so they
+	// must not call the pipeline.
 	Standing *standing.Monitor // health monitor that Run starts; if nil, proxies are never redirected
 	Issuer   *Issuer
 	Check    func(*store.Record) error // returns an error if this replica must not start with a record
@@ -46,11 +46,11 @@ type Config struct {
 // New returns a Pipeline that serves proxies from the records on disk. Nothing may be applied to the store while New
 // runs. New fails unless all the given records pass Config.Check.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
-	p := &Pipeline{db: c.Store, decrypt: c.Open, issuer: c.Issuer, checkRecord: c.Check, touchStatus: c.Touch,
-		touchBackends: c.Selects, onDelta: c.Changed, onStep: c.Stepped, log: c.Logger, config: c.Assembly,
+	p := &Pipeline{db: c.Store, decrypt: c.Open, issuer: c.Issuer, checkRecord: c.Check, markStatusStale: c.Touch,
+		markXBackendsStale: c.Selects, onDelta: c.Changed, onStep: c.Stepped, log: c.Logger, config: c.Assembly,
 		monitor: c.Standing}
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trialResource, p.fleetCompleted, p.loadQueue.prioritizeFleet
-	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopeUsers.has
+	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopedRoutes, p.scopeUsers.has
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = shareCatchUp(c.XDS.WaitCaughtUp), p.confirmFleet
 		p.confirmState.callOwner, p.confirmState.waitCaughtUp = c.AskOwner, c.XDS.WaitCaughtUp

@@ -12,8 +12,8 @@ import (
 
 // A proxy stays connected to its replica, so a replica that has restarted or handed over its proxies would get none
 // back. A replica with clearly more than its share therefore disconnects some proxies, and they connect to the next
-// address. The replica cannot know which other replicas the proxies can reach. It doubles its backoff after each
-// attempt, unless at least a quarter of the disconnected proxies stay away.
+// address. Those proxies may be unable to reach any other replica, and come back. The replica therefore doubles its
+// backoff after each attempt, unless at least a quarter of the disconnected proxies stay away.
 
 // ProxyCountCall is the name of the call between replicas that HandleProxyCount answers.
 const ProxyCountCall = "proxy-count"
@@ -21,52 +21,53 @@ const ProxyCountCall = "proxy-count"
 const (
 	spreadInterval      = 5 * time.Second
 	maxBackoffIntervals = 720 // in units of spreadInterval
-	// proxySlack is how many proxies a replica may have beyond 120% of the mean.
-	proxySlack         = 2
-	maxShedPerInterval = 100 // maximum number of proxies that a replica disconnects per interval
+	// toleratedExtraProxies is how many proxies a replica may have beyond 120% of the mean number of proxies per
+	// replica.
+	toleratedExtraProxies     = 2
+	maxDisconnectsPerInterval = 100 // maximum number of proxies that a replica disconnects per interval
 )
 
-// spreader decides how many proxies a replica disconnects to balance the load.
-type spreader struct {
-	lastShed      int // proxies disconnected in the last attempt; 0 once its outcome is evaluated
-	countBefore   int // this replica's proxy count before that attempt
-	peerCount     int // number of other replicas that accepted proxies in the last interval
-	backoff       int // intervals of backoff after the last failed attempt; doubles each time
-	intervalsLeft int // intervals until the next attempt
+// proxyBalancer decides how many proxies a replica disconnects to balance the load.
+type proxyBalancer struct {
+	lastDisconnectCount int // proxies disconnected in the last attempt; 0 once its outcome is evaluated
+	countBefore         int // this replica's proxy count before that attempt
+	peerCount           int // number of other replicas that accepted proxies in the last interval
+	backoffIntervals    int // intervals of backoff after the last failed attempt; doubles each time
+	intervalsLeft       int // intervals until the next attempt
 }
 
-// surplus returns how many proxies to disconnect now, given the proxy counts of this replica and of the other replicas
+// proxiesToDisconnect returns how many proxies to disconnect now, given the proxy counts of this replica and of the other replicas
 // that accept proxies. It must be called once in each interval.
-func (s *spreader) surplus(own int, others []int) int {
+func (s *proxyBalancer) proxiesToDisconnect(own int, others []int) int {
 	switch {
-	case len(others) > s.peerCount || s.lastShed > 0 && own <= s.countBefore-(s.lastShed+3)/4:
-		s.backoff, s.intervalsLeft = 0, 0
-	case s.lastShed > 0:
-		s.backoff = min(max(2*s.backoff, 2), maxBackoffIntervals)
-		s.intervalsLeft = s.backoff
+	case len(others) > s.peerCount || s.lastDisconnectCount > 0 && own <= s.countBefore-(s.lastDisconnectCount+3)/4:
+		s.backoffIntervals, s.intervalsLeft = 0, 0
+	case s.lastDisconnectCount > 0:
+		s.backoffIntervals = min(max(2*s.backoffIntervals, 2), maxBackoffIntervals)
+		s.intervalsLeft = s.backoffIntervals
 	}
-	s.lastShed, s.peerCount, s.intervalsLeft = 0, len(others), max(s.intervalsLeft-1, 0)
+	s.lastDisconnectCount, s.peerCount, s.intervalsLeft = 0, len(others), max(s.intervalsLeft-1, 0)
 	total := own
 	for _, n := range others {
 		total += n
 	}
 	mean := total / (len(others) + 1)
-	if s.intervalsLeft > 0 || own <= mean+mean/5+proxySlack {
+	if s.intervalsLeft > 0 || own <= mean+mean/5+toleratedExtraProxies {
 		return 0
 	}
-	s.countBefore, s.lastShed = own, min(own-mean, maxShedPerInterval)
-	return s.lastShed
+	s.countBefore, s.lastDisconnectCount = own, min(own-mean, maxDisconnectsPerInterval)
+	return s.lastDisconnectCount
 }
 
 // Spread sends proxies to the other replicas of a group while this one has too many, until ctx is done.
 func (p *Pipeline) Spread(ctx context.Context, g *group.Group) error {
-	var s spreader
+	var s proxyBalancer
 	loop.Every(ctx, spreadInterval, func() {
 		own := p.server.Stats().Streams
-		if own <= proxySlack || p.checkAcceptsProxies() != nil {
+		if own <= toleratedExtraProxies || p.checkAcceptsProxies() != nil {
 			return
 		}
-		if n := p.server.Shed(s.surplus(own, proxyCounts(ctx, g))); n > 0 {
+		if n := p.server.Shed(s.proxiesToDisconnect(own, fetchPeerProxyCounts(ctx, g))); n > 0 {
 			p.log.Info("this replica has more than its share of proxies, and sends some to other "+
 				"replicas", "proxies", n)
 		}
@@ -74,8 +75,8 @@ func (p *Pipeline) Spread(ctx context.Context, g *group.Group) error {
 	return nil
 }
 
-// proxyCounts returns the proxy count of each other replica that accepts proxies.
-func proxyCounts(ctx context.Context, g *group.Group) (counts []int) {
+// fetchPeerProxyCounts returns the proxy count of each other replica that accepts proxies.
+func fetchPeerProxyCounts(ctx context.Context, g *group.Group) (counts []int) {
 	for _, m := range g.Members() {
 		if m.ID == g.ID() {
 			continue

@@ -9,10 +9,10 @@ import (
 
 // spreadFor plays intervals in which each proxy that is sent away goes to a random one of the first reachable replicas,
 // as behind a load balancer. It returns how many were sent away.
-func spreadFor(r *rand.Rand, all []spreader, counts []int, reachable, intervals int) (moved int) {
+func spreadFor(r *rand.Rand, all []proxyBalancer, counts []int, reachable, intervals int) (moved int) {
 	for range intervals {
 		for i := range all {
-			for range all[i].surplus(counts[i], slices.Delete(slices.Clone(counts), i, i+1)) {
+			for range all[i].proxiesToDisconnect(counts[i], slices.Delete(slices.Clone(counts), i, i+1)) {
 				counts[i]--
 				counts[r.IntN(reachable)]++
 				moved++
@@ -30,9 +30,9 @@ func TestProxiesSpreadOutAndThenStay(t *testing.T) {
 			counts[i] = r.IntN(500)
 			total += counts[i]
 		}
-		all, mean := make([]spreader, len(counts)), total/len(counts)
+		all, mean := make([]proxyBalancer, len(counts)), total/len(counts)
 		moved := spreadFor(r, all, counts, len(counts), 30)
-		if slices.Max(counts) > mean+mean/5+proxySlack || moved > 2*total {
+		if slices.Max(counts) > mean+mean/5+toleratedExtraProxies || moved > 2*total {
 			t.Errorf("seed %d: %v after %d moves", seed, counts, moved)
 		}
 		if more := spreadFor(r, all, counts, len(counts), 100); more > 0 {
@@ -44,10 +44,10 @@ func TestProxiesSpreadOutAndThenStay(t *testing.T) {
 func TestProxiesThatReachNoOtherReplicaAreRarelyDisturbed(t *testing.T) {
 	const day = int(24 * time.Hour / spreadInterval)
 	r := rand.New(rand.NewPCG(1, 0))
-	if moved := spreadFor(r, make([]spreader, 1), []int{30}, 1, day); moved > 0 {
+	if moved := spreadFor(r, make([]proxyBalancer, 1), []int{30}, 1, day); moved > 0 {
 		t.Errorf("the only replica has sent %d proxies away", moved)
 	}
-	if moved := spreadFor(r, make([]spreader, 3), []int{30, 0, 0}, 1, day); moved > 30*24 {
+	if moved := spreadFor(r, make([]proxyBalancer, 3), []int{30, 0, 0}, 1, day); moved > 30*24 {
 		t.Errorf("%d moves in a day: more than one an hour for each proxy", moved)
 	}
 }

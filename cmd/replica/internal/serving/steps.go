@@ -24,7 +24,7 @@ func (p *Pipeline) step(events ...store.Event) error {
 		n := batchLength(events)
 		// A step that has panicked may be half applied, so the state is rebuilt. If the rebuild fails too, the replica
 		// must stop, because it no longer knows which configuration its proxies have.
-		apply := func() error { return p.apply(events[:n]) }
+		apply := func() error { return p.applyBatch(events[:n]) }
 		if events[0].Reset || contain.Call(p.log, "serving a change", apply) != nil {
 			if err := contain.Call(p.log, "serving the store", p.rebuild); err != nil {
 				return err
@@ -48,8 +48,9 @@ func (p *Pipeline) takeQueuedEvents(first store.Event) []store.Event {
 func batchLength(events []store.Event) int {
 	changes, endpoints := 0, map[store.Key]bool{}
 	for i, e := range events {
-		// A global policy may change any fleet, and logSpan.indexOf could not tell which fleets it changed.
-		if slices.ContainsFunc(e.Changes, isGlobal) {
+		// A change to a global policy gets a batch of its own. It may affect any fleet, so in a larger batch
+		// logSpan.indexOf could not tell which entry changed which fleet.
+		if slices.ContainsFunc(e.Changes, mayAffectAnyFleet) {
 			return max(i, 1)
 		}
 		if i > 0 && (e.Reset || changes >= maxStepChanges) || repeatsEndpoints(e, endpoints) && i > 0 {
@@ -79,15 +80,15 @@ func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 	return repeats
 }
 
-// apply serves one batch of events. See batchLength.
-func (p *Pipeline) apply(events []store.Event) error {
+// applyBatch serves one batch of events. See batchLength.
+func (p *Pipeline) applyBatch(events []store.Event) error {
 	began := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := events[len(events)-1]
 	if last.Removed != "" {
 		p.completeness.forget(last.Removed)
-		delete(p.loadQueue.complete, last.Removed)
+		delete(p.loadQueue.completeInStore, last.Removed)
 	}
 	var completed []string
 	if last.Completed != "" {
@@ -103,17 +104,17 @@ func (p *Pipeline) apply(events []store.Event) error {
 		if e.Index <= p.rebuildIndex {
 			continue // The last rebuild included this event. Applying it now could restore older content.
 		}
-		p.dropCommitted(e.Put, e.Changes)
+		p.dropSupersededUpdates(e.Put, e.Changes)
 		for _, c := range e.Changes {
 			if !p.loadQueue.admitChange(c.Key, e.Index) {
-				p.dropDeleted(c)
+				p.forgetIfDeleted(c)
 				continue
 			}
 			records = append(records, c)
 			at.add(c.Key.Cluster, e.Index)
 		}
 	}
-	changes, err := p.changesOf(records)
+	changes, err := p.assemblyChangesOf(records)
 	if err != nil {
 		return err
 	}
@@ -146,10 +147,10 @@ func (p *Pipeline) reportStep(events []store.Event, began time.Time, d assemble.
 }
 
 // LastChanges returns the index of each fleet's last change.
-func (p *Pipeline) LastChanges() map[string]uint64 { return p.indexesAfter(0).Fleets }
+func (p *Pipeline) LastChanges() map[string]uint64 { return p.fleetIndexesAfter(0).Fleets }
 
-// newestOf keeps only the last change of each record.
-func newestOf(changes []assemble.Change) []assemble.Change {
+// lastChangePerRecord keeps only the last change of each record.
+func lastChangePerRecord(changes []assemble.Change) []assemble.Change {
 	last := make(map[record.Key]int, len(changes))
 	for i, c := range changes {
 		last[c.Key] = i
@@ -165,28 +166,28 @@ func newestOf(changes []assemble.Change) []assemble.Change {
 
 // logSpan describes the log entries whose changes a step contains.
 type logSpan struct {
-	first, last uint64
-	clusters    map[string]uint64 // by member cluster, the index of the last entry that changed one of its records
+	first, last        uint64
+	lastIndexByCluster map[string]uint64 // by member cluster, the index of the last entry that changed one of its records
 }
 
 func (s *logSpan) add(cluster string, index uint64) {
-	if s.clusters == nil {
-		s.first, s.clusters = index, map[string]uint64{}
+	if s.lastIndexByCluster == nil {
+		s.first, s.lastIndexByCluster = index, map[string]uint64{}
 	}
-	s.clusters[cluster], s.last = index, index
+	s.lastIndexByCluster[cluster], s.last = index, index
 }
 
-// indexOf returns the index of the last entry that may have caused a fleet's changes. Entries of other clusters count
-// only if the fleet imports from those clusters, because the edge replicas of the fleet's cluster never receive the
-// remaining entries.
+// indexOf returns the index of the last log entry that may have caused a fleet's changes. An entry of another member
+// cluster counts only if the fleet imports Services from that cluster. Edge replicas receive no other entries, so their
+// proxies could never ACK the index of such an entry.
 func (s logSpan) indexOf(f assemble.FleetDelta) uint64 {
-	index := max(s.first, s.clusters[f.Gateway.Cluster])
+	index := max(s.first, s.lastIndexByCluster[f.Gateway.Cluster])
 	for _, r := range f.Resources {
 		index = max(index, min(r.Index, s.last))
 	}
 	return index
 }
 
-func isGlobal(c store.Change) bool {
+func mayAffectAnyFleet(c store.Change) bool {
 	return c.Key.Kind == record.KindGlobal || c.Key.Kind == record.KindCluster
 }

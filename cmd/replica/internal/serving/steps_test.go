@@ -33,7 +33,7 @@ func TestWaitingEventsAreOneStep(t *testing.T) {
 	for _, n := range []int{5, 50} {
 		c := replicatest.NewCommitted(t)
 		merged, single, steps := newPipeline(t, c), newPipeline(t, c), 0
-		merged.touchStatus = func([]record.Key) { steps++ }
+		merged.markStatusStale = func([]record.Key) { steps++ }
 		for i := range n {
 			c.Put(replicatest.GatewayWith("80", fmt.Sprint(8000+i)))
 			take(t, single)
@@ -129,12 +129,12 @@ func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
 		Content: replicatest.EncodeContent(t, record.Namespace{})})
 	takeAll(t, leader, 2)
 	last := c.DB.Applied()
-	if aligned := follower.raiseIndexes(leader.indexesAfter(0)); aligned != last-1 ||
+	if aligned := follower.raiseFleetIndexes(leader.fleetIndexesAfter(0)); aligned != last-1 ||
 		follower.lastChange[testFleet] != last-1 {
 		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.lastChange)
 	}
 	take(t, follower)
-	if follower.raiseIndexes(leader.indexesAfter(last-1)) != last ||
+	if follower.raiseFleetIndexes(leader.fleetIndexesAfter(last-1)) != last ||
 		follower.lastChange[testFleet] != leader.Due(testFleet, last) {
 		t.Fatalf("the follower has %v, the leader %v", follower.lastChange, leader.lastChange)
 	}

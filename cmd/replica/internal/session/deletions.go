@@ -24,7 +24,7 @@ func (s *Session) Held() []shard.Held {
 	return out
 }
 
-// Release lets the held deletions that q names take effect, and returns their number.
+// Release lets the held deletions that the request lists take effect, and returns their number.
 func (s *Session) Release(ctx context.Context, q api.ReleaseRequest) (n int) {
 	if group.IsDryRun(ctx) {
 		for _, h := range s.Held() {

@@ -10,22 +10,22 @@ import (
 // formerLeader remembers the most recent leader other than this replica.
 type formerLeader struct {
 	mu        sync.Mutex
-	name      string
+	replicaID string
 	lastHeard time.Time
 }
 
-// set records that the replica id is the leader, and was last heard from the duration quiet ago.
-func (f *formerLeader) set(id string, quiet time.Duration) {
+// set records the ID of the current leader, and how long ago this replica last heard from it.
+func (f *formerLeader) set(id string, sinceContact time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.name, f.lastHeard = id, time.Now().Add(-quiet)
+	f.replicaID, f.lastHeard = id, time.Now().Add(-sinceContact)
 }
 
 // id implements shard.Leader.Former.
 func (f *formerLeader) id() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.name
+	return f.replicaID
 }
 
 // lastContact implements shard.Leader.FormerHeard.

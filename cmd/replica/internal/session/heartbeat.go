@@ -16,32 +16,33 @@ import (
 // heartbeatCall delivers a heartbeat to the leader.
 const heartbeatCall call.Call[shard.Heartbeat, *shard.Orders] = "beat"
 
-// heartbeatTimeout limits the time to collect the state that a heartbeat reports. It must be well below shard.Silence:
+// heartbeatCollectTimeout limits the time to collect the state that a heartbeat reports. It must be well below shard.Silence:
 // the leader reassigns the shards of a session that has been silent for that long.
-const heartbeatTimeout = 100 * time.Millisecond
+const heartbeatCollectTimeout = 100 * time.Millisecond
 
-// maxLegacyRevision is the compiler revision of v0.4.0. Heartbeat.Compiler never exceeds it, because a v0.4.0 leader
+// maxLegacyCompilerRevision is the compiler revision of v0.4.0. Heartbeat.Compiler never exceeds it, because a v0.4.0 leader
 // would move all shards to the first replica with a newer compiler. See shard.Heartbeat.Revision.
-const maxLegacyRevision = 4
+const maxLegacyCompilerRevision = 4
 
-// legacyProbeInterval is the time between probes of an API server while the leader may be running v0.4.0. A v0.4.0
-// leader does not compare watermarks, so it learns only from a failed probe that this replica has lost a cluster.
+// legacyProbeInterval is the time between probes of an API server while the leader may be running v0.4.0. Later leaders
+// notice that a replica has lost contact with a cluster by comparing how far each replica has read (its watermarks). A
+// v0.4.0 leader learns that only from a failed probe.
 const legacyProbeInterval = time.Second
 
 // SendHeartbeats sends this session's heartbeats to the leader until ctx is done. A large change can block the
 // collection of the reported state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
-	registered, told, probed := false, sentMarks{}, time.Now()
-	state := lastKnown[shard.Heartbeat]{read: s.heartbeat, log: s.Log}
+	registered, told, probed := false, sentWatermarks{}, time.Now()
+	state := lastKnown[shard.Heartbeat]{read: s.collectHeartbeat, log: s.Log}
 	for {
-		if !registered || !s.isListed() {
+		if !registered || !s.isRegisteredInStore() {
 			registered = s.register(ctx)
 		}
 		if id := s.LeaderID(); id != "" && id != s.Group.ID() {
 			s.formerLeader.set(id, s.Group.Quiet())
 		}
 		elected := s.Group.LeaderChanges()
-		b := s.withHealth(state.get(heartbeatTimeout))
+		b := s.withHealth(state.get(heartbeatCollectTimeout))
 		told.send(s.Group.Term(), b.Marks, func(changed map[string]record.Marks) bool {
 			b.Marks = changed
 			return s.sendHeartbeat(ctx, b)
@@ -54,7 +55,8 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-elected: // A new leader moves no shard until it knows which replica has read which cluster.
+		case <-elected:
+			// Report to a new leader at once: it moves no shard until it knows which replica has read which cluster.
 		case <-loop.After(500 * time.Millisecond):
 		}
 	}
@@ -69,18 +71,19 @@ func (s *Session) startProbes(ctx context.Context) {
 	}
 }
 
-// heartbeat returns this session's heartbeat for the leader.
-func (s *Session) heartbeat() shard.Heartbeat {
+// collectHeartbeat returns this session's heartbeat for the leader.
+func (s *Session) collectHeartbeat() shard.Heartbeat {
 	b := s.Manager.Heartbeat()
-	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.report(), format.Newest
-	b.Revision, b.Compiler = b.Compiler, min(b.Compiler, maxLegacyRevision)
+	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.buildReport(), format.Newest
+	b.Revision, b.Compiler = b.Compiler, min(b.Compiler, maxLegacyCompilerRevision)
 	b.NoVote = s.Group.ServesWithoutVote()
 	b.Idle, b.Lost = idleAndLostClusters(b.Report.Clusters, b.Reads)
 	return b
 }
 
-// idleAndLostClusters returns the values of Heartbeat.Idle and Heartbeat.Lost. It uses the cluster reports, because the
-// Manager does not know about a cluster that was never reached.
+// idleAndLostClusters returns the member clusters that this replica leaves to other replicas (Heartbeat.Idle), and
+// those that it should read but cannot reach (Heartbeat.Lost). It uses the cluster reports, because the Manager does
+// not know about a cluster that was never reached.
 func idleAndLostClusters(clusters []shard.ClusterReport, reads []string) (idle, lost []string) {
 	for _, c := range clusters {
 		if c.Idle {
@@ -92,11 +95,12 @@ func idleAndLostClusters(clusters []shard.ClusterReport, reads []string) (idle, 
 	return idle, lost
 }
 
-// withHealth returns b with the current reason, if any, why this replica receives no changes. The rest of b may be
-// outdated, because a hanging disk blocks the collection of that state.
+// withHealth adds to a heartbeat the current reason, if any, why this replica receives no changes. It is separate from
+// the collection of the rest of the heartbeat, because a hanging disk blocks that collection.
 func (s *Session) withHealth(b shard.Heartbeat) shard.Heartbeat {
 	trouble := s.Group.Unfit()
-	// If no replica has a leader, the missing leader is the finding, and this replica is not at fault.
+	// Report a health problem only if this replica is behind the others. If the whole group has no leader, this replica
+	// is not at fault.
 	if now := s.Standing.Health(); trouble == nil && now.Behind {
 		trouble, b.Slow = now.Problem, now.IsSlow()
 	}

@@ -40,8 +40,8 @@ func NoMembership() *Membership {
 		"this is an edge replica: use the context of the cluster where Fleetgate is installed")}
 }
 
-// Join makes the session available to the users of m. The session's handlers and the leader's tasks may already be
-// running.
+// Join records that the replica has joined the group, and makes its session available through Session. The session's
+// handlers and the leader's tasks may already be running.
 func (m *Membership) Join(s *Session) {
 	m.session.Store(s)
 	close(m.joined)
@@ -95,7 +95,7 @@ func (m *Membership) Heartbeats() map[string]shard.Heartbeat {
 			out[shard.ReplicaOf(id)] = b
 		}
 	}
-	own := s.withHealth(s.heartbeat())
+	own := s.withHealth(s.collectHeartbeat())
 	own.Heard = time.Now()
 	out[s.Group.ID()] = own
 	return out

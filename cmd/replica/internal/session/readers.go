@@ -25,7 +25,7 @@ func (s *Session) Needed() func(cluster string) bool {
 		}
 		d = &readAssignment{all: !shard.IsLarge(known)}
 	}
-	if d.all || s.readsAll() {
+	if d.all || s.mustReadAllClusters() {
 		return func(string) bool { return true }
 	}
 	ordered := map[string]bool{}
@@ -41,20 +41,23 @@ func (s *Session) Needed() func(cluster string) bool {
 	return func(cluster string) bool { return ordered[cluster] }
 }
 
-// readsAll reports whether this replica must read all clusters, because it is the leader and the format level does not
-// allow other writers yet.
-func (s *Session) readsAll() bool { return s.Group.IsLeader() && s.Store.Level() < format.Writers }
+// mustReadAllClusters reports whether this replica must read all clusters. That is so on the leader, while the group's
+// format level is too low for any other replica to write to member clusters.
+func (s *Session) mustReadAllClusters() bool {
+	return s.Group.IsLeader() && s.Store.Level() < format.Writers
+}
 
-// isSpare reports whether this replica is in a large group, and neither owns a shard of the cluster nor has to read all
-// clusters.
-func (s *Session) isSpare(cluster string) bool {
+// isSpareReader reports whether this replica is only a standby reader of a cluster: it is in a large group, owns no
+// shard of the cluster, and does not have to read all clusters.
+func (s *Session) isSpareReader(cluster string) bool {
 	_, shards := s.Store.Table()
-	return !s.readsAll() && shard.IsLarge(s.memberIDs()) &&
+	return !s.mustReadAllClusters() && shard.IsLarge(s.memberIDs()) &&
 		!slices.ContainsFunc(shards, func(r store.Shard) bool { return r.Cluster == cluster && r.Owner == s.ID })
 }
 
-// readerOf implements relay.Relay.Reader. Only the leader knows the writers. A follower in a large group that has not
-// read the cluster returns the owner of the cluster's first shard, which is normally the writer.
+// readerOf implements relay.Relay.Reader. The leader returns the cluster's writer. Followers do not know the writers. A
+// follower returns its own ID if it has read the cluster or the group is small. Otherwise it returns the owner of the
+// cluster's first shard, which is normally the writer.
 func (s *Session) readerOf(cluster string) string {
 	if named, _ := s.Leader.Writers(); s.Group.IsLeader() && named[cluster].Session != "" {
 		return shard.ReplicaOf(named[cluster].Session)

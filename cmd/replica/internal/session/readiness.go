@@ -16,8 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 )
 
-// Watch returns a health monitor for this replica and the open store db, and a function that stops the monitor. For
-// sole, see standing.Monitor.Sole.
+// Watch returns a health monitor for this replica and its open store, and a function that stops the monitor. The last
+// argument sets standing.Monitor.Sole.
 func (m *Membership) Watch(db *store.Store, c group.Config, sole bool) (_ *standing.Monitor, stop func(), err error) {
 	lookout, err := group.NewLookout(c)
 	if err != nil {
@@ -61,7 +61,7 @@ func (m *Membership) notJoinedError() error {
 }
 
 // CheckReady returns the reason why this replica is not ready, or nil. A replica that lags behind is not ready: it does
-// not contribute to the majority, so no other replica may be taken down.
+// not contribute to the majority, so a rolling update must not take another replica down yet.
 func (m *Membership) CheckReady() error {
 	g := m.Group()
 	if g == nil {
@@ -108,7 +108,8 @@ func (m *Membership) describeProxyHandling() string {
 	return "proxies are served from this replica's disk"
 }
 
-// Measure adds the metrics that only a member of the group has to out. out must already list the member clusters.
+// Measure fills in the metrics that are specific to a member of the group. The argument must already list the member
+// clusters.
 func (m *Membership) Measure(out *metrics.Replica) {
 	s := m.Session()
 	if s == nil {

@@ -13,13 +13,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// reporter keeps this replica's last report, so that each entry of the next report can show when it first appeared.
-type reporter struct {
+// reportTimestamper keeps this replica's last report, so that each entry of the next report can show when it first appeared.
+type reportTimestamper struct {
 	mu   sync.Mutex
 	last shard.Report
 }
 
-func (p *reporter) stamp(fresh shard.Report, now time.Time) *shard.Report {
+func (p *reportTimestamper) addTimestamps(fresh shard.Report, now time.Time) *shard.Report {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last = fresh.Bounded().Stamped(p.last, now)
@@ -27,11 +27,11 @@ func (p *reporter) stamp(fresh shard.Report, now time.Time) *shard.Report {
 	return &out
 }
 
-// report returns the state that only this replica knows. Every heartbeat carries it to the leader. `fleetgate status`
+// buildReport returns the state that only this replica knows. Every heartbeat carries it to the leader. `fleetgate status`
 // cannot show local state that the report omits.
-func (s *Session) report() *shard.Report {
+func (s *Session) buildReport() *shard.Report {
 	out := shard.Report{Held: s.Held(),
-		Problems: append(s.Manager.Problems(), unusableRecords(s.Pipeline.UnusableRecords())...)}
+		Problems: append(s.Manager.Problems(), unusableRecordProblems(s.Pipeline.UnusableRecords())...)}
 	out.FleetImage = s.FleetImage
 	out.Problems = append(out.Problems, s.damageProblems()...)
 	out.Problems = append(out.Problems, s.Registry.UnconnectedProblems()...)
@@ -64,7 +64,7 @@ func (s *Session) report() *shard.Report {
 				state.Reason = p.Message
 			}
 		}
-		state.Spare = !state.Idle && !state.Synced && !state.Disconnected && state.Reason == "" && s.isSpare(c.Name)
+		state.Spare = !state.Idle && !state.Synced && !state.Disconnected && state.Reason == "" && s.isSpareReader(c.Name)
 		out.Clusters = append(out.Clusters, state)
 	}
 	if s.Feed != nil {
@@ -72,12 +72,12 @@ func (s *Session) report() *shard.Report {
 			out.Edges = append(out.Edges, shard.EdgeReport(e))
 		}
 	}
-	return s.reporter.stamp(out, time.Now())
+	return s.reporter.addTimestamps(out, time.Now())
 }
 
-// unusableRecords converts unusable records to problems. The objects' statuses may not show the problems, because an
+// unusableRecordProblems converts unusable records to problems. The objects' statuses may not show the problems, because an
 // unreadable record does not even name its object.
-func unusableRecords(all []assemble.Unusable) []shard.Problem {
+func unusableRecordProblems(all []assemble.Unusable) []shard.Problem {
 	out := make([]shard.Problem, len(all))
 	for i, u := range all {
 		kind, namespace, name := translate.ObjectOf(u.Key)

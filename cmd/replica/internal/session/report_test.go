@@ -29,7 +29,7 @@ func TestUnreadableRecordIsReported(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	key := store.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/web"}
 	c.Propose(store.Op{Key: key, Content: &store.Content{Payload: []byte{0xff}}})
-	problems := unusableRecords(servingtest.Pipeline(t, c, nil).UnusableRecords())
+	problems := unusableRecordProblems(servingtest.Pipeline(t, c, nil).UnusableRecords())
 	if len(problems) != 1 || problems[0].Cluster != replicatest.Cluster ||
 		problems[0].Object != "HTTPRoute default/web" ||
 		!strings.Contains(problems[0].Message, "change the object") {

@@ -57,7 +57,7 @@ type Session struct {
 	Relay       *relay.Relay
 
 	formerLeader    formerLeader
-	reporter        reporter
+	reporter        reportTimestamper
 	reportedWeights reportedWeights
 	assignment      atomic.Pointer[readAssignment] // assignment is nil until a leader has answered a heartbeat.
 }
@@ -104,14 +104,16 @@ func (s *Session) Handle(m call.Mux) {
 // LeaderID returns the ID of the leader, or "" if none is known.
 func (s *Session) LeaderID() string { id, _ := s.Group.Leader(); return id }
 
-// BeginTerm determines the live sessions, once this replica has been elected.
+// BeginTerm is called once this replica has been elected. It makes the shard leader determine which replicas' sessions
+// are live.
 func (s *Session) BeginTerm() {
 	s.Leader.Begin()
-	s.formerLeader.set("", 0) // If this replica is elected again, it is its own predecessor.
+	// Forget the previous leader: if this replica is elected again, no other replica has led in between.
+	s.formerLeader.set("", 0)
 }
 
-// committedPayload returns the committed payload of a record. The compiler keeps using that payload if the record's
-// object makes it panic.
+// committedPayload returns the committed payload of a record. If compiling the record's object causes a panic, the
+// compiler keeps using that payload.
 func (s *Session) committedPayload(k record.Key) []byte {
 	rec, err := s.Store.Get(k)
 	if err != nil || rec == nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// weights is the number of objects, by member cluster and namespace.
+// weights holds the number of objects in each namespace, by member cluster and namespace. The leader uses these counts
+// to size shards.
 type weights = map[string]map[string]uint64
 
 // weightsCall reports the weights of clusters to the leader, which does not read every cluster itself.
@@ -24,7 +25,7 @@ const weightsCall call.Call[weights, call.Empty] = "weights"
 // for the next call.
 const maxWeightsPerCall = 100_000
 
-// reportedWeights holds the last weights that any reader has reported for each cluster.
+// reportedWeights holds, on the leader, the last weights that any replica has reported for each cluster.
 type reportedWeights struct {
 	mu        sync.Mutex
 	byCluster weights
@@ -65,7 +66,7 @@ func (s *Session) SendWeights(ctx context.Context) {
 			sent, leader, term = weights{}, id, now
 		}
 		if leader != "" && s.Store.Level() >= format.Writers && shard.IsLarge(s.memberIDs()) {
-			s.sendWeights(ctx, sent)
+			s.sendChangedWeights(ctx, sent)
 		}
 		select {
 		case <-ctx.Done():
@@ -75,8 +76,9 @@ func (s *Session) SendWeights(ctx context.Context) {
 	}
 }
 
-// sendWeights sends the weights that differ from sent, and records them in sent.
-func (s *Session) sendWeights(ctx context.Context, sent weights) {
+// sendChangedWeights sends the leader the weights that have changed since they were last sent. It updates the map of
+// sent weights if the call succeeds.
+func (s *Session) sendChangedWeights(ctx context.Context, sent weights) {
 	changed, size, own := weights{}, 0, s.Manager.Weights()
 	maps.DeleteFunc(sent, func(cluster string, _ map[string]uint64) bool { return own[cluster] == nil })
 	for cluster, w := range own {

@@ -11,26 +11,28 @@ import (
 // served everything that was committed. The age grows in the same way whether the leader is unreachable, the store is
 // stuck, or assembly is stuck.
 
-// maxAge is the age at which a replica starts looking for a more up-to-date replica. It allows for the second between
-// two confirmations plus an election, and also for the 5 s between the heartbeats that v0.3.0 sends to an edge replica.
+// maxAge is the age (lag) at which a replica starts looking for a more up-to-date replica. A healthy replica stays
+// below it: maxAge covers the one second between two confirmations of the commit index plus an election, and also the 5
+// s between the heartbeats that v0.3.0 sends to an edge replica.
 const maxAge = 6 * time.Second
 
-// stuckTimeout is how long assembly may make no progress before it counts as stuck rather than slow. One step can take
+// assemblyStuckTimeout is how long assembly may make no progress before it counts as stuck rather than slow. One step can take
 // seconds on a busy machine.
-const stuckTimeout = 30 * time.Second
+const assemblyStuckTimeout = 30 * time.Second
 
-// confirmation states that a store that has reached index contains everything that was committed until the time at.
+// confirmation is a commit index together with the time at which it was known to be current. A store that has reached
+// the index contains everything that was committed until that time.
 type confirmation struct {
-	index uint64
-	at    time.Time
+	commitIndex uint64
+	at          time.Time
 }
 
 // maxPendingConfirmations limits the confirmations that are kept. A replica with more pending confirmations is far
 // beyond maxAge.
 const maxPendingConfirmations = 60
 
-// progress tracks which confirmations a replica has served.
-type progress struct {
+// servingProgress tracks which confirmations a replica has served.
+type servingProgress struct {
 	currentAsOf time.Time      // everything that was committed until this time is served
 	pending     []confirmation // not served yet, oldest first
 	servedIndex uint64
@@ -38,19 +40,19 @@ type progress struct {
 }
 
 // advance records the newest confirmation and the served index, and returns the updated currentAsOf.
-func (p *progress) advance(newest confirmation, served uint64) time.Time {
+func (p *servingProgress) advance(newest confirmation, served uint64) time.Time {
 	if newest.at.After(time.Now()) { // The clock has been set back since the confirmation was stored.
 		newest.at = time.Time{}
 	}
-	if served != p.servedIndex || served >= newest.index {
+	if served != p.servedIndex || served >= newest.commitIndex {
 		p.servedIndex, p.lastAdvance = served, time.Now()
 	}
 	p.pending = append(p.pending[max(len(p.pending)-maxPendingConfirmations, 0):], newest)
 	p.pending = slices.DeleteFunc(p.pending, func(c confirmation) bool {
-		if c.index <= served && c.at.After(p.currentAsOf) {
+		if c.commitIndex <= served && c.at.After(p.currentAsOf) {
 			p.currentAsOf = c.at
 		}
-		return c.index <= served
+		return c.commitIndex <= served
 	})
 	return p.currentAsOf
 }

@@ -31,8 +31,9 @@ func (e Edge) Report(context.Context, time.Duration) error {
 // CatchUp implements Source.
 func (e Edge) CatchUp(ctx context.Context) error { return e.Follower.CatchUp(ctx) }
 
-// Others implements Source. A peer that is connected to the group counts as better only if this replica is stale,
-// because the group that feeds both may just have lost its leader.
+// Others implements Source. A peer that is connected to the group counts as a better choice for proxies only if this
+// replica's copy of the store is stale. Until then, both may be equally behind, because the group that feeds them may
+// just have lost its leader.
 func (e Edge) Others(ctx context.Context) (out group.Outlook) {
 	copies, silent := e.Siblings.Poll(ctx)
 	for _, c := range copies {

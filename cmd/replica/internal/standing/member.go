@@ -65,7 +65,7 @@ func (m *Member) complain(ctx context.Context, reason error) {
 	for _, r := range m.Store.Replicas() {
 		addresses = append(addresses, r.Raft)
 	}
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerPollTimeout)
 	go func() {
 		defer cancel()
 		m.Lookout.Complain(ctx, m.Store.ClusterID(), addresses, reason)
@@ -85,8 +85,9 @@ func (m *Member) CatchUp(ctx context.Context) error {
 	return m.Store.WaitApplied(ctx, index)
 }
 
-// Others implements Source. An election is worth waiting for only if there was a leader, whose last entries this
-// replica may not have applied. After a restart of all replicas, proxies are served from the disks at once.
+// Others implements Source. It reports an election in progress only if this process has seen a leader, because only
+// then may there be committed entries that are worth waiting for. After a restart of all replicas, proxies are
+// therefore served from the disks at once.
 func (m *Member) Others(ctx context.Context) group.Outlook {
 	var voters []string
 	if g := m.Group(); g != nil {

@@ -21,13 +21,14 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// Source is where a replica gets its changes: the group, or the feed of an edge replica.
+// Source is where a replica gets its changes: the Raft group or, for an edge replica, the stream that the group sends
+// it.
 type Source interface {
-	// Confirmed returns an index and a time: at that index, the store has everything that was committed until that
-	// time. The time is zero if it is unknown. Confirmed makes no remote call.
+	// Confirmed returns an index and a time: a store that has applied the index contains every change that was
+	// committed before the time. The time is zero if it is unknown. Confirmed makes no remote call.
 	Confirmed() (index uint64, at time.Time)
-	// Report tells the other replicas about the health of this replica. It returns a fault that prevents this replica
-	// from receiving any change, or nil.
+	// Report tells the other replicas how healthy this replica is; age is how far it lags behind the committed changes.
+	// If a fault prevents this replica from receiving any change, Report returns that fault.
 	Report(ctx context.Context, age time.Duration) (fault error)
 	// CatchUp waits until the replica has everything that was committed before the call. It fails at once if it cannot
 	// ask for the commit index. The error is errNotInGroup if the replica takes no part in the group.
@@ -38,9 +39,9 @@ type Source interface {
 	Applied() uint64
 }
 
-// These values of xds.Referral.Patience say how long the replica turns away a proxy that keeps coming back. Behind a
-// load balancer, each attempt reaches a random replica, so a single return does not prove that the proxy can reach no
-// other replica.
+// These values of xds.Referral.Patience say how long the replica turns away a proxy that keeps reconnecting to it.
+// Behind a load balancer, each attempt reaches a random replica, so one reconnection does not prove that the other
+// replicas are unreachable for the proxy.
 const (
 	patienceIfUnsure = 4 * time.Second  // another replica may be ahead
 	patienceIfBehind = 15 * time.Second // another replica is ahead
@@ -48,19 +49,20 @@ const (
 )
 
 const (
-	// pollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300 ms.
-	pollTimeout = 1500 * time.Millisecond
-	// absentPeersTimeout is how long proxies stay while the other replicas seem to be stopped. A firewall that rejects
-	// connections looks the same, so after this time the proxies are sent to try each replica once.
+	// peerPollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300 ms.
+	peerPollTimeout = 1500 * time.Millisecond
+	// absentPeersTimeout is how long this replica keeps its proxies while the other replicas seem to be stopped. A
+	// firewall that rejects connections makes running replicas look stopped, so after this time the proxies are
+	// redirected to try each replica once.
 	absentPeersTimeout = 30 * time.Second
-	// startTimeout is how long a starting proxy waits for an election to end, or for this replica to catch up.
-	startTimeout = 3 * time.Second
+	// startingProxyWaitLimit is how long a starting proxy waits for an election to end, or for this replica to catch up.
+	startingProxyWaitLimit = 3 * time.Second
 )
 
 // Health is the result of checking whether a replica is up to date.
 type Health struct {
 	Problem  error // why the replica is not up to date; nil if it is
-	Behind   bool  // other replicas are known to be up to date
+	Behind   bool  // other replicas are known to be up to date, while this one is not
 	Referral xds.Referral
 }
 
@@ -95,27 +97,28 @@ type Monitor struct {
 	// Sole means that the proxies of this replica know no other replica, so a starting proxy gains nothing by leaving.
 	Sole bool
 
-	age  atomic.Int64 // see Age
-	mu   sync.Mutex
-	last Health
+	lagNanoseconds atomic.Int64 // see Age
+	mu             sync.Mutex
+	lastHealth     Health
 }
 
 // Age returns how far the replica lagged behind the committed changes at the last check.
-func (m *Monitor) Age() time.Duration { return time.Duration(m.age.Load()) }
+func (m *Monitor) Age() time.Duration { return time.Duration(m.lagNanoseconds.Load()) }
 
 // Health returns the result of the last check.
 func (m *Monitor) Health() Health {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.last
+	return m.lastHealth
 }
 
-// Run checks the replica's health every second until ctx is done. It passes the referral of each check to handOver.
+// Run checks the replica's health every second until ctx is done. After each check it calls handOver with the referral,
+// which says whether to redirect proxies to other replicas.
 func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
-	known := progress{currentAsOf: time.Now(), lastAdvance: time.Now()}
+	known := servingProgress{currentAsOf: time.Now(), lastAdvance: time.Now()}
 	loop.Every(ctx, time.Second, func() {
 		var s Health
-		if problem := m.measureAge(ctx, &known); problem != nil {
+		if problem := m.measureLag(ctx, &known); problem != nil {
 			others := m.pollPeers(ctx)
 			s = decideHealth(problem, others, m.Source.Applied())
 			if s.Referral.Reason == "" && others.Absent && m.Age() > absentPeersTimeout {
@@ -129,8 +132,9 @@ func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
 	})
 }
 
-// measureAge updates the replica's age. It returns why the replica is not up to date, or nil.
-func (m *Monitor) measureAge(ctx context.Context, known *progress) error {
+// measureLag measures how far the replica lags behind the committed changes, and stores the result for Age. It returns
+// why the replica is not up to date, or nil.
+func (m *Monitor) measureLag(ctx context.Context, known *servingProgress) error {
 	index, at := m.Source.Confirmed()
 	applied := m.Source.Applied()
 	served := applied
@@ -138,14 +142,14 @@ func (m *Monitor) measureAge(ctx context.Context, known *progress) error {
 		served = m.Served()
 	}
 	age := time.Since(known.advance(confirmation{index, at}, served))
-	m.age.Store(int64(age))
+	m.lagNanoseconds.Store(int64(age))
 	if fault := m.Source.Report(ctx, age); fault != nil || age < maxAge {
 		return fault
 	}
 	switch {
 	case time.Since(at) >= maxAge:
 		return errors.New("this replica has no contact with a leader that a majority follows")
-	case served < applied && time.Since(known.lastAdvance) >= stuckTimeout:
+	case served < applied && time.Since(known.lastAdvance) >= assemblyStuckTimeout:
 		return errStuckAssembly
 	case served < applied:
 		return errSlowAssembly
@@ -167,30 +171,31 @@ func (s Health) IsSlow() bool {
 func (m *Monitor) setHealth(s Health) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch was := m.last.Referral; {
+	switch was := m.lastHealth.Referral; {
 	case s.Referral.Patience > was.Patience || s.Referral.Reason != "" && was.Reason == "":
 		m.Log.Warn("this replica sends its proxies to other replicas", "why", s.Referral.Reason)
 	case s.Referral.Reason == "" && was.Reason != "":
 		m.Log.Info("this replica takes proxies again", "current", s.Problem == nil)
 	}
-	m.last = s
+	m.lastHealth = s
 }
 
 func (m *Monitor) pollPeers(ctx context.Context) group.Outlook {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerPollTimeout)
 	defer cancel()
 	out := m.Source.Others(ctx)
-	out.Led = out.Led || out.Age > 0 && m.Age()-out.Age >= maxAge // Busy peers may still be far ahead.
+	// A peer that lags too still counts as up to date if it is maxAge ahead.
+	out.Led = out.Led || out.Age > 0 && m.Age()-out.Age >= maxAge
 	return out
 }
 
 var errUnconfirmed = errors.New("this replica cannot confirm that it has the newest changes")
 
-// Check determines the replica's health right now, for a client that would accept whatever it is sent. The periodic
-// check tolerates an age of up to maxAge, which is too much here: in those seconds, another proxy may have begun to
-// enforce a policy.
+// Check determines the replica's health right now, for a client that has no configuration yet and so cannot tell that
+// it is sent an outdated one. The periodic check tolerates a lag of up to maxAge, which is too much here: the client
+// could miss a policy that other proxies began to enforce during those seconds.
 func (m *Monitor) Check(ctx context.Context) Health {
-	for deadline := time.Now().Add(startTimeout); ; {
+	for deadline := time.Now().Add(startingProxyWaitLimit); ; {
 		err := m.catchUp(ctx)
 		if err == nil {
 			return Health{}
@@ -212,7 +217,7 @@ func (m *Monitor) Check(ctx context.Context) Health {
 }
 
 func (m *Monitor) catchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerPollTimeout)
 	defer cancel()
 	return m.Source.CatchUp(ctx)
 }

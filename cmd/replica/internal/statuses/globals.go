@@ -27,7 +27,7 @@ type RolloutStatusFunc func(record.Key, assemble.PolicyStatus) (assemble.PolicyS
 type globalStatusRequest struct {
 	Policy     record.Key
 	Generation int64
-	Index      uint64 // the index that the requesting writer serves
+	Index      uint64 // the requesting replica's served index, which the leader must reach first
 }
 
 func (k *Keeper) handleGlobalStatus(ctx context.Context, q globalStatusRequest) ([]metav1.Condition, error) {
@@ -44,12 +44,12 @@ func (k *Keeper) handleGlobalStatus(ctx context.Context, q globalStatusRequest) 
 	return k.State.Globals.Complete(q.Policy, s).Unserved.Conditions, nil
 }
 
-// AskingLeader returns a RolloutStatusFunc that asks the leader, unless this replica is the leader and has all proxy
-// reports. If the leader does not answer, the status is queued again.
+// AskingLeader returns a RolloutStatusFunc that asks the leader for the conditions, unless this replica is the leader
+// and has all proxy reports. If the leader does not answer, the policy is queued for another status update.
 func (k *Keeper) AskingLeader(m *session.Membership) RolloutStatusFunc {
 	return func(key record.Key, s assemble.PolicyStatus) (assemble.PolicyStatus, bool) {
 		g := m.Group()
-		if !s.Global || g == nil || k.hasReports() || !k.Writes(key.Cluster) || !k.State.Globals.RollsOut(key, s) {
+		if !s.Global || g == nil || k.leadsWithAllProxyReports() || !k.Writes(key.Cluster) || !k.State.Globals.RollsOut(key, s) {
 			return k.State.Globals.Complete(key, s), true
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -66,7 +66,7 @@ func (k *Keeper) AskingLeader(m *session.Membership) RolloutStatusFunc {
 	}
 }
 
-// retryLater queues a status again after one second, unless a retry is already pending.
+// retryLater queues a status update for an object after one second, unless such a retry is already pending.
 func (k *Keeper) retryLater(key record.Key) {
 	if _, waits := k.pendingRetries.LoadOrStore(key, true); !waits {
 		time.AfterFunc(time.Second, func() {

@@ -1,5 +1,5 @@
-// Package statuses feeds the statuses of objects from a replica's served configuration and its proxies' reports.
-// Package cluster/status composes and writes the statuses.
+// Package statuses supplies the inputs for the statuses of Kubernetes objects: the configuration that a replica serves,
+// and the reports of its proxies. Package cluster/status composes and writes the statuses.
 package statuses
 
 import (
@@ -28,14 +28,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A Keeper collects the ACKs of proxies on every replica, and writes the statuses of the clusters that are assigned to
-// its replica. On the leader it also measures how long changes take to propagate.
+// A Keeper runs on every replica. It collects the ACKs of proxies, and writes object statuses to the member clusters
+// that are assigned to its replica. On the leader it also measures how long changes take to reach the proxies.
 type Keeper struct {
 	State      Reader // State is empty until Attach.
 	Acks       *converge.Acks
 	Tracker    *propagation.Tracker
-	RouteViews admin.RouteViews // RouteViews caches the routes of views. Each queued status invalidates its entry.
-	News       group.Signal     // News fires when a view may have changed.
+	RouteViews admin.RouteViews // RouteViews caches each route's entry in api.View, until its status is queued.
+	News       group.Signal     // News fires when the content of an api.View may have changed.
 	// Amend adds conditions to the status of a route before it is written. It may be nil.
 	Amend func(record.Key, assemble.RouteStatus) assemble.RouteStatus
 
@@ -45,18 +45,18 @@ type Keeper struct {
 	crashes        *crashes.Recorder
 	changeCount    atomic.Uint64
 	pendingRetries sync.Map // the keys for which retryLater has scheduled a retry
-	// reportsCollected is nil unless this replica leads. The channel is closed once the leader knows all proxies, or no
-	// longer leads.
+	// reportsCollected is nil unless this replica leads. The channel is closed once every live replica has reported its
+	// proxies, or when this replica stops leading.
 	reportsCollected atomic.Pointer[chan struct{}]
 
-	mu      sync.RWMutex
-	writing map[string]bool // the clusters for which Write is running
+	mu                sync.RWMutex
+	writtenClusterSet map[string]bool // the clusters for which Write is running
 }
 
 // New returns a Keeper for the objects of the named controllers. It takes no store, because the Keeper must exist
 // before the components that report to it.
 func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
-	k := &Keeper{log: log, metrics: m, crashes: crashes.New(), writing: map[string]bool{}}
+	k := &Keeper{log: log, metrics: m, crashes: crashes.New(), writtenClusterSet: map[string]bool{}}
 	k.writer = status.NewWriter(amendingReader{&k.State, k}, controllers, log)
 	k.writer.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
 		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
@@ -74,7 +74,7 @@ func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
 		k.Tracker.NotifyReport(fleet)
 	}
 	k.Acks = converge.NewAcks(log, converge.Hooks{Changed: k.writer.Acked, Reported: reported,
-		RecheckAll: k.reviewAll, Received: k.News.Fire, Crashed: k.crashes.Observe})
+		RecheckAll: k.reviewWrittenClusters, Received: k.News.Fire, Crashed: k.crashes.Observe})
 	return k
 }
 
@@ -93,8 +93,8 @@ func (a amendingReader) Route(k record.Key) (assemble.RouteStatus, bool) {
 	return s, ok
 }
 
-// Attach sets the state that statuses describe. It must be called before pipe serves proxies. A replica that has served
-// from a damaged store calls Attach again with the new store.
+// Attach sets the store, pipeline and registry from which statuses are derived. It must be called before pipe serves
+// proxies. A replica that replaces a damaged store calls Attach again with the new store.
 func (k *Keeper) Attach(db *store.Store, pipe *serving.Pipeline, clusters *registry.Registry) {
 	k.State = Reader{Store: db, Pipeline: pipe, Registry: clusters,
 		Progress: &converge.Progress{Store: db, Pipeline: pipe, Acks: k.Acks}}
@@ -124,7 +124,7 @@ func (k *Keeper) CollectReports(ctx context.Context, leader *shard.Leader) {
 	k.State.Progress.AwaitReports(ctx, leader)
 }
 
-// AwaitReports waits for CollectReports, if this replica leads. It returns false if ctx ends first.
+// AwaitReports waits until CollectReports has returned, if this replica leads. It returns false if ctx ends first.
 func (k *Keeper) AwaitReports(ctx context.Context) bool {
 	if reported := k.reportsCollected.Load(); reported != nil {
 		select {
@@ -135,8 +135,8 @@ func (k *Keeper) AwaitReports(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// hasReports reports whether this replica leads, and AwaitReports would return at once.
-func (k *Keeper) hasReports() bool {
+// leadsWithAllProxyReports reports whether this replica leads, and AwaitReports would return at once.
+func (k *Keeper) leadsWithAllProxyReports() bool {
 	if reported := k.reportsCollected.Load(); reported != nil {
 		select {
 		case <-*reported:
@@ -160,9 +160,9 @@ func (k *Keeper) Write(ctx context.Context, cluster string) {
 func (k *Keeper) setWriting(cluster string, writes bool) {
 	k.mu.Lock()
 	if writes {
-		k.writing[cluster] = true
+		k.writtenClusterSet[cluster] = true
 	} else {
-		delete(k.writing, cluster)
+		delete(k.writtenClusterSet, cluster)
 	}
 	k.mu.Unlock()
 	k.RouteViews.Forget()
@@ -173,14 +173,14 @@ func (k *Keeper) setWriting(cluster string, writes bool) {
 func (k *Keeper) Writes(cluster string) bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return k.writing[cluster]
+	return k.writtenClusterSet[cluster]
 }
 
 // WrittenClusters returns the clusters whose statuses this replica writes.
 func (k *Keeper) WrittenClusters() []string {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return slices.Collect(maps.Keys(k.writing))
+	return slices.Collect(maps.Keys(k.writtenClusterSet))
 }
 
 // AwaitWriting waits until this replica writes the statuses of all the given clusters.
@@ -198,31 +198,31 @@ func (k *Keeper) AwaitWriting(ctx context.Context, clusters []string) error {
 	}
 }
 
-// filterWritten returns a new slice with the keys whose statuses this replica writes.
-func (k *Keeper) filterWritten(keys []record.Key) (out []record.Key) {
+// keysInWrittenClusters returns a new slice with the keys whose statuses this replica writes.
+func (k *Keeper) keysInWrittenClusters(keys []record.Key) (out []record.Key) {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	for i := 0; len(k.writing) > 0 && i < len(keys); i++ {
-		if k.writing[keys[i].Cluster] {
+	for i := 0; len(k.writtenClusterSet) > 0 && i < len(keys); i++ {
+		if k.writtenClusterSet[keys[i].Cluster] {
 			out = append(out, keys[i])
 		}
 	}
 	return out
 }
 
-// Touch queues status updates for the given objects. It skips the clusters that this replica does not write, since a
-// new writer checks all statuses anyway.
+// Touch queues status updates for the given objects. It skips objects in clusters whose statuses this replica does not
+// write: if it becomes their writer later, it checks all their statuses anyway.
 func (k *Keeper) Touch(keys []record.Key) {
-	if own := k.filterWritten(keys); len(own) > 0 {
+	if own := k.keysInWrittenClusters(keys); len(own) > 0 {
 		k.writer.Touch(own)
 		k.RouteViews.Touch(own)
 	}
 }
 
-// Review is like Touch, but is meant for many objects that have not changed themselves. Gateways are queued as usual,
-// and all other objects are checked in the background.
+// Review queues status updates for many objects that have not changed themselves, but whose statuses may have. Gateways
+// get the same priority as with Touch, and all other objects are checked in the background.
 func (k *Keeper) Review(keys []record.Key) {
-	keys = k.filterWritten(keys)
+	keys = k.keysInWrittenClusters(keys)
 	k.RouteViews.Touch(keys)
 	var gateways []record.Key
 	for _, key := range keys {
@@ -255,13 +255,14 @@ func (k *Keeper) ReviewCluster(cluster string) {
 	k.Review(k.State.Pipeline.Assembled().NewestObjectsIn(cluster))
 }
 
-func (k *Keeper) reviewAll() {
+func (k *Keeper) reviewWrittenClusters() {
 	for _, cluster := range k.WrittenClusters() {
 		k.ReviewCluster(cluster)
 	}
 }
 
-// modifiedIndex implements propagation.Config.Modified.
+// modifiedIndex returns the index at which a record last changed, or 0 if the record cannot be read. It implements
+// propagation.Config.ModifiedIndex.
 func (k *Keeper) modifiedIndex(key record.Key) uint64 {
 	if rec, err := k.State.Store.Get(key); err == nil && rec != nil {
 		return rec.Modified

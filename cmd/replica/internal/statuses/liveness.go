@@ -13,10 +13,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
-// livenessCall asks the leader at what time changes became live.
+// livenessCall asks the leader when each of the given changes became live, that is, was ACKed by the affected proxies.
 const livenessCall call.Call[[]propagation.Change, []api.Liveness] = "liveness"
 
-// livenessTimeout limits livenessCall, since the history must be readable without a leader.
+// livenessTimeout limits the wait for livenessCall, so that users can read the change history even if no leader
+// answers.
 const livenessTimeout = 2 * time.Second
 
 // Handle registers the handlers for the calls that Liveness and AskingLeader send.

@@ -39,7 +39,7 @@ func (r *Reader) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
 // Route returns the assembled state of a route.
 func (r *Reader) Route(k record.Key) (assemble.RouteStatus, bool) {
 	s, ok := readIfComplete(r, k, r.Pipeline.Route)
-	return s, ok && !r.isDeleted(k, s)
+	return s, ok && !r.isDeletedRoute(k, s)
 }
 
 // readIfComplete returns a status from read, unless the configuration of the object's cluster is still incomplete.
@@ -50,8 +50,8 @@ func readIfComplete[T any](r *Reader, k record.Key, read func(record.Key) (T, bo
 	return read(k)
 }
 
-// Addresses returns the addresses of a Gateway: from the fleet's state if the fleet is provisioned, else from the
-// cluster's configuration.
+// Addresses returns the addresses of a Gateway. If Fleetgate has provisioned the Gateway's fleet (its Envoy pods), they
+// come from the fleet's stored state. Otherwise they come from the member cluster's configuration.
 func (r *Reader) Addresses(gateway record.Key) status.FleetAddresses {
 	if state, ok := r.Store.Fleet(record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)); ok &&
 		state.Provisioned {
@@ -73,18 +73,18 @@ func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
 // Policy returns the assembled state of a policy.
 func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
 	s, ok := readIfComplete(r, k, r.Pipeline.Policy)
-	s, known := r.completePolicy(k, s)
+	s, known := r.addRuntimeConditions(k, s)
 	return s, ok && known
 }
 
 // Complete extends the assembled status of a policy with the conditions that depend on the runtime state of its
 // Gateways.
 func (r *Reader) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
-	s, _ = r.completePolicy(k, s) // Without the condition Programmed, a global policy does not count as live.
+	s, _ = r.addRuntimeConditions(k, s) // If the rollout is unknown, s lacks Programmed and so does not count as live.
 	return s
 }
 
-func (r *Reader) completePolicy(k record.Key, s assemble.PolicyStatus) (_ assemble.PolicyStatus, known bool) {
+func (r *Reader) addRuntimeConditions(k record.Key, s assemble.PolicyStatus) (_ assemble.PolicyStatus, known bool) {
 	if r.Rollout != nil {
 		s, known = r.Rollout(k, s)
 	} else {
@@ -106,11 +106,11 @@ func (r *Reader) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
 	return readIfComplete(r, k, r.Pipeline.ListenerSet)
 }
 
-// Source returns a cluster's source, or nil if this replica has no such member cluster.
+// Source returns the source of a member cluster's objects, or nil if this replica does not know the cluster.
 func (r *Reader) Source(cluster string) member.Source { return r.Registry.Source(cluster) }
 
-// isDeleted reports whether s belongs to a route that was deleted and is served only because of a rollback.
-func (r *Reader) isDeleted(k record.Key, s assemble.RouteStatus) bool {
+// isDeletedRoute reports whether the route with key k was deleted, and is served only because of a rollback.
+func (r *Reader) isDeletedRoute(k record.Key, s assemble.RouteStatus) bool {
 	if s.Object.UID != "" {
 		return false
 	}

@@ -15,18 +15,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxHostnames bounds api.Parent.Hostnames: a route may be attached to the listeners of many tenants.
-const maxHostnames = 16
+// maxHostnamesPerParent bounds api.Parent.Hostnames: a route may be attached to the listeners of many tenants.
+const maxHostnamesPerParent = 16
 
-// wantsAnnotations reports whether failures are attached to each object that a query returns. With OmitLive, the view
-// has a single list of failures instead.
+// wantsAnnotations reports whether each object that the query returns should carry its own failure. A query with
+// OmitLive gets one list of failures for the whole view instead.
 func wantsAnnotations(q api.Query) bool {
 	return !q.OmitLive && q.Only != api.NoObjects
 }
 
-// Annotate adds details that conditions do not show to the objects of a view: their certificates, and the outcome of
-// their requests. Its cost is proportional to the number of objects in the view. The exception is the first list of
-// policies after the findings have changed, which walks all authorization servers and failing routes.
+// Annotate adds to the objects of a view what their conditions do not show: their certificates, and whether requests to
+// them succeed. Its cost is proportional to the number of objects in the view, with one exception: after the findings
+// have changed, the first view that lists policies walks all authorization servers and failing routes.
 func (s *Survey) Annotate(v *api.View, q api.Query) {
 	if !wantsAnnotations(q) {
 		return
@@ -105,8 +105,8 @@ func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now t
 	return failure
 }
 
-// annotateRoute sets the failure of a route, and the outcome of its requests at each parent. The caller holds
-// s.examineMu.
+// annotateRoute sets the Failure of a route and, for each of its parents, whether requests through that parent succeed.
+// The caller holds s.examineMu.
 func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 	k := keyOf(api.Ref{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name})
 	status, _ := s.state.RouteStatus(k)
@@ -123,11 +123,11 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 				continue
 			}
 			var hostnames []string
-			hostnames, listener = s.inspectParent(k, status.Hostnames, at, bindings, now)
+			hostnames, listener = s.hostnamesAndFailureAtParent(k, status.Hostnames, at, bindings, now)
 			if len(r.Hostnames) == 0 {
 				r.Parents[i].Hostnames = hostnames
 			}
-			if backend != nil { // The failure may occur only at another parent.
+			if backend != nil { // The route may fail only through another parent, so check this one alone.
 				behind = s.routeFailure(k, bindingsForParent(k, at.Ref, bindings))
 			}
 		}
@@ -145,7 +145,7 @@ func selectsListener(ref gatewayv1.ParentReference, listener string, port int32)
 	return (ref.SectionName == nil || string(*ref.SectionName) == listener) && (ref.Port == nil || *ref.Port == port)
 }
 
-// bindingsForParent returns the bindings of a route that result from the given parentRef.
+// bindingsForParent returns those bindings (attachments of a route to a listener) that result from the given parentRef.
 func bindingsForParent(route record.Key, ref gatewayv1.ParentReference, all []assemble.Binding) []assemble.Binding {
 	owner := parentKey(route, ref)
 	return slices.DeleteFunc(slices.Clone(all), func(b assemble.Binding) bool {
@@ -153,10 +153,10 @@ func bindingsForParent(route record.Key, ref gatewayv1.ParentReference, all []as
 	})
 }
 
-// inspectParent returns the hostnames under which a route is reachable at a parent, and the first failure of its
-// listeners there. Nil hostnames mean any hostname. wanted lists the hostnames in the route's spec. The caller holds
-// s.examineMu.
-func (s *Survey) inspectParent(route record.Key, wanted []string, p assemble.ParentStatus, bindings []assemble.Binding,
+// hostnamesAndFailureAtParent returns the hostnames under which a route is reachable through one parent, and the first
+// failure among that parent's listeners that the route uses. Nil hostnames mean any hostname. wanted lists the
+// hostnames in the route's spec. The caller holds s.examineMu.
+func (s *Survey) hostnamesAndFailureAtParent(route record.Key, wanted []string, p assemble.ParentStatus, bindings []assemble.Binding,
 	now time.Time) (hostnames []string, failure *api.Finding) {
 	if api.FindCondition(api.Conditions(p.Conditions), "Accepted").Status != "True" {
 		return nil, nil
@@ -181,5 +181,5 @@ func (s *Survey) inspectParent(route record.Key, wanted []string, p assemble.Par
 	if slices.Contains(hostnames, "") {
 		return nil, failure
 	}
-	return appendUnique(nil, hostnames, maxHostnames), failure
+	return appendUnique(nil, hostnames, maxHostnamesPerParent), failure
 }

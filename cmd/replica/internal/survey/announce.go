@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// eventInterval is the time between two rounds of events. A failure gets an event only in the second round that
-	// sees it, so pods that start quickly cause no event.
+	// eventInterval is the time between two rounds of sending Kubernetes events. A failure gets an event only if two
+	// consecutive rounds see it, so a backend whose pods become ready quickly causes no event.
 	eventInterval     = 15 * time.Second
 	maxEventsPerRound = 100 // further events are sent in later rounds
 )
 
-// eventKey identifies an event by its finding and by the object that receives it.
+// eventKey identifies a Kubernetes event by the object that receives it, and by the subject and reason of its finding.
 type eventKey struct {
 	target  record.Key
 	subject api.Ref
@@ -28,25 +28,26 @@ type eventKey struct {
 // eventSender holds the state for sending Kubernetes events about failures that no condition shows. The status writer
 // sends the events for all other failures.
 type eventSender struct {
-	seen, sent    map[eventKey]member.Notice
-	allSent       bool            // the last round left nothing to send
-	revision      uint64          // Survey.revision in the last round
-	writesCluster map[string]bool // by cluster: whether this replica was its writer in the last round
+	seenLastRound, sent map[eventKey]member.Notice
+	allSent             bool            // the last round left nothing to send
+	revision            uint64          // Survey.revision in the last round
+	writesCluster       map[string]bool // by cluster: whether this replica was its writer in the last round
 }
 
 // canSkipRound reports whether a round at the given revision would find the same failures as the last round, and send
 // nothing.
 func (s *Survey) canSkipRound(a *eventSender, revision uint64) bool {
 	for cluster, writes := range a.writesCluster {
-		if writes != (s.Cluster(cluster) != nil) {
+		if writes != (s.WrittenCluster(cluster) != nil) {
 			return false
 		}
 	}
 	return a.allSent && a.revision == revision
 }
 
-// updateRevision examines a batch of changed records, and returns the revision of the findings.
-func (s *Survey) updateRevision() (revision uint64) {
+// examineAndReturnRevision examines a batch of changed records, updates the findings, and returns the resulting
+// s.revision.
+func (s *Survey) examineAndReturnRevision() (revision uint64) {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
 	s.examine()
@@ -54,13 +55,14 @@ func (s *Survey) updateRevision() (revision uint64) {
 	return s.revision
 }
 
-// sendEvents runs one round of events. A replica that writes to no cluster forgets which events it has sent.
+// sendEvents sends Kubernetes events for the failures that have lasted since the previous call, and for the failures
+// that were resolved. A replica that writes to no cluster forgets which events it has sent.
 func (s *Survey) sendEvents(a *eventSender) {
-	if !s.Writes() {
+	if !s.WritesAnyCluster() {
 		*a = eventSender{}
 		return
 	}
-	latest := s.updateRevision()
+	latest := s.examineAndReturnRevision()
 	if s.canSkipRound(a, latest) {
 		return
 	}
@@ -69,14 +71,14 @@ func (s *Survey) sendEvents(a *eventSender) {
 	a.revision, a.writesCluster = revision, map[string]bool{}
 	maps.DeleteFunc(current, func(id eventKey, _ member.Notice) bool {
 		if _, known := a.writesCluster[id.target.Cluster]; !known {
-			a.writesCluster[id.target.Cluster] = s.Cluster(id.target.Cluster) != nil
+			a.writesCluster[id.target.Cluster] = s.WrittenCluster(id.target.Cluster) != nil
 		}
 		return !a.writesCluster[id.target.Cluster]
 	})
 	send := func(id eventKey, n member.Notice) bool {
 		left--
 		if left >= 0 {
-			if to, can := s.Cluster(id.target.Cluster).(member.Notifier); can {
+			if to, can := s.WrittenCluster(id.target.Cluster).(member.Notifier); can {
 				to.Notify(n)
 			}
 		}
@@ -86,7 +88,7 @@ func (s *Survey) sendEvents(a *eventSender) {
 		a.sent = map[eventKey]member.Notice{}
 	}
 	for id, n := range current {
-		if _, lasts := a.seen[id]; lasts && a.sent[id].Reason == "" && send(id, n) {
+		if _, lasts := a.seenLastRound[id]; lasts && a.sent[id].Reason == "" && send(id, n) {
 			a.sent[id] = n
 		}
 	}
@@ -105,12 +107,12 @@ func (s *Survey) sendEvents(a *eventSender) {
 		n.Warning, n.Reason, n.Text = false, "Resolved", id.reason+" no longer applies"
 		return send(id, n)
 	})
-	a.seen, a.allSent = current, left >= 0 && len(a.sent) == len(current)
+	a.seenLastRound, a.allSent = current, left >= 0 && len(a.sent) == len(current)
 }
 
-// currentEvents returns the events for the current failures. A finding about a certificate goes to each Gateway and
-// ListenerSet that serves the certificate. A finding about a backend goes to the first route of each of the backend's
-// records (one record per port and use).
+// currentEvents returns the Kubernetes events for the current failures. The event about a certificate goes to each
+// Gateway and ListenerSet that serves the certificate. A backend has a separate record for each port and each way in
+// which it is used, and the first route that needs each record gets an event.
 func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint64) {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
@@ -127,15 +129,15 @@ func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint6
 		out[eventKey{to, f.Subject, f.Reason}] = member.Notice{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name,
 			UID: o.UID, Warning: true, Reason: f.Reason, Text: f.String()}
 	}
-	for k := range s.flaggedOwners {
+	for k := range s.findingsByListenerOwner {
 		for _, f := range s.ownerFindings(k, now) {
 			add(k, f)
 		}
 	}
-	for _, t := range s.failingRules() {
+	for _, t := range s.ruleFindingsPerSubject() {
 		add(t.key, t.Finding)
 	}
-	for _, findings := range s.backends.events {
+	for _, findings := range s.backends.eventFindings {
 		for _, t := range findings {
 			add(keyOf(*t.Graph), t.Finding)
 		}
@@ -146,7 +148,7 @@ func (s *Survey) currentEvents() (out map[eventKey]member.Notice, revision uint6
 // metricLabels holds the labels by which the metrics count findings.
 type metricLabels struct{ cluster, severity, reason string }
 
-// Count calls add once for each finding about an object, for use in metrics. It ignores the state of proxies.
+// Count calls add once for each finding about an object, for use in metrics. Findings about proxies are not counted.
 func (s *Survey) Count(add func(cluster, severity, reason string)) {
 	for labels, n := range s.countFindings() {
 		for range n {
@@ -164,7 +166,7 @@ func (s *Survey) countFindings() map[metricLabels]int {
 	version := s.updateFindings(now)
 	return s.counts.get(version, func() map[metricLabels]int {
 		out := map[metricLabels]int{}
-		for _, t := range groupByCause(slices.Concat(s.allFindings(version, now), s.invalidGateways())) {
+		for _, t := range groupByCause(slices.Concat(s.allFindings(version, now), s.gatewayConditionFindings())) {
 			out[metricLabels{t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown")}]++
 		}
 		return out

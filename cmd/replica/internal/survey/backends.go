@@ -12,27 +12,28 @@ import (
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
-// maxAffectedRoutes limits how many routes of a backend are inspected to find the Gateways that its finding affects.
-const maxAffectedRoutes = 200
+// maxRoutesInspectedPerBackend limits how many routes of a backend are inspected to find the Gateways that its finding affects.
+const maxRoutesInspectedPerBackend = 200
 
-// emptyBackends holds the findings about backends without a ready endpoint. A Service has one record for each port and
-// use, but only one finding. A change only marks the finding as stale, and the next reader recomputes it.
+// emptyBackends holds the findings about backends without a ready endpoint. A Service has a separate record for each
+// port and each way in which it is used, but all of them share one finding. A change to a record only marks the finding
+// as stale, and recomputeStaleBackendFindings recomputes it when it is next needed.
 type emptyBackends struct {
-	records  smallset.Index[api.Ref, record.Key] // the keys of Survey.emptyRecords, by backend
+	records  smallset.Index[api.Ref, record.Key] // the keys of Survey.emptyBackendRecords, by backend
 	findings map[api.Ref]*finding                // omits the backends that nothing depends on
 	stale    map[api.Ref]struct{}                // backends in records whose findings are outdated
-	byRoute  smallset.Index[record.Key, api.Ref] // the backends whose findings were computed from a route
-	// events holds a separate finding for each record of a backend, because the first route of each record gets an
-	// event.
-	events map[api.Ref][]*finding
+	byRoute  smallset.Index[record.Key, api.Ref] // for each route, the backends whose findings depend on it
+	// eventFindings holds the findings that are sent as Kubernetes events: one for each record of a backend, addressed
+	// to the first route that needs that record.
+	eventFindings map[api.Ref][]*finding
 }
 
 func newEmptyBackends() emptyBackends {
 	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, findings: map[api.Ref]*finding{},
-		stale: map[api.Ref]struct{}{}, byRoute: smallset.Index[record.Key, api.Ref]{}, events: map[api.Ref][]*finding{}}
+		stale: map[api.Ref]struct{}{}, byRoute: smallset.Index[record.Key, api.Ref]{}, eventFindings: map[api.Ref][]*finding{}}
 }
 
-// setEmpty records whether a record of a backend has no ready endpoint.
+// setEmpty notes whether the backend record k lacks ready endpoints, and invalidates the finding about its backend.
 func (b *emptyBackends) setEmpty(k record.Key, empty bool) {
 	backend := problems.BackendRef(k)
 	if empty {
@@ -44,41 +45,44 @@ func (b *emptyBackends) setEmpty(k record.Key, empty bool) {
 	b.invalidate(backend)
 	if b.records[backend].Len() == 0 {
 		delete(b.findings, backend)
-		delete(b.events, backend)
+		delete(b.eventFindings, backend)
 	}
 }
 
-// forgetBackend frees the cached data of a record that has ready endpoints again. The caller holds s.examineMu.
+// forgetBackend frees the cached data of a record that is no longer empty, because it has ready endpoints again or was
+// deleted. The caller holds s.examineMu.
 func (s *Survey) forgetBackend(k record.Key) {
-	if len(s.emptyRecords) == 0 { // Maps never shrink, so replace them.
+	if len(s.emptyBackendRecords) == 0 { // Maps never shrink, so replace them.
 		s.backends = newEmptyBackends()
-		s.emptyRecords, s.nonessential = map[record.Key]struct{}{}, map[record.Key]nonessentialEntry{}
+		s.emptyBackendRecords, s.nonessentialByRoute = map[record.Key]struct{}{}, map[record.Key]nonessentialEntry{}
 		return
 	}
 	backend := problems.BackendRef(k)
 	for _, route := range s.state.AllRoutesTo(k) {
-		// If the backend has other empty records, its finding is stale, and recomputing it restores these entries.
+		// Other records of this backend may still be empty. Removing their entries is harmless: the backend's finding
+		// is then stale, and recomputing it adds the entries again.
 		s.backends.byRoute.Remove(route, backend)
 		if s.backends.byRoute[route].Len() == 0 {
-			delete(s.nonessential, route)
+			delete(s.nonessentialByRoute, route)
 		}
 	}
 }
 
-// examineCollector marks the findings about the old and the new tracing collector of a Gateway as stale, because a
-// backend has a finding only while a Gateway uses it. The caller holds s.examineMu.
-func (s *Survey) examineCollector(k record.Key) {
+// examineTracingCollector notes which tracing collector a Gateway uses, and marks the findings about its previous and
+// current collector as stale: a collector without endpoints has a finding only while it is in use. The caller holds
+// s.examineMu.
+func (s *Survey) examineTracingCollector(k record.Key) {
 	if k.Kind != record.KindGateway {
 		return
 	}
-	if before, traced := s.collectors[k]; traced {
+	if before, traced := s.tracingCollectors[k]; traced {
 		s.backends.invalidate(before)
-		delete(s.collectors, k)
+		delete(s.tracingCollectors, k)
 	}
 	served, _ := s.state.InEffect(fleetOf(k), k)
 	if tracing := record.AsGateway(served.Value).Tracing; tracing != nil {
-		s.collectors[k] = problems.BackendRef(tracing.Collector)
-		s.backends.invalidate(s.collectors[k])
+		s.tracingCollectors[k] = problems.BackendRef(tracing.Collector)
+		s.backends.invalidate(s.tracingCollectors[k])
 	}
 }
 
@@ -104,14 +108,14 @@ func (s *Survey) invalidateBackendsOf(route record.Key) {
 		return
 	}
 	for _, k := range s.state.AllBackendsOf(route) {
-		if _, empty := s.emptyRecords[k]; empty {
+		if _, empty := s.emptyBackendRecords[k]; empty {
 			b.invalidate(problems.BackendRef(k))
 		}
 	}
 }
 
-// updateBackends recomputes the stale findings about backends. The caller holds s.examineMu.
-func (s *Survey) updateBackends() {
+// recomputeStaleBackendFindings recomputes the stale findings about backends. The caller holds s.examineMu.
+func (s *Survey) recomputeStaleBackendFindings() {
 	b := &s.backends
 	if len(b.stale) == 0 {
 		return
@@ -120,14 +124,14 @@ func (s *Survey) updateBackends() {
 		keys := slices.SortedFunc(b.records[backend].All(), record.Key.Compare)
 		t := s.findSafely(keys[0], func() *finding { return s.emptyBackendFinding(keys...) })
 		events := s.findingsPerRecord(keys, t)
-		if reflect.DeepEqual(t, b.findings[backend]) && reflect.DeepEqual(events, b.events[backend]) {
+		if reflect.DeepEqual(t, b.findings[backend]) && reflect.DeepEqual(events, b.eventFindings[backend]) {
 			continue
 		}
 		s.revision++
-		b.findings[backend], b.events[backend] = t, events
+		b.findings[backend], b.eventFindings[backend] = t, events
 		if t == nil {
 			delete(b.findings, backend)
-			delete(b.events, backend)
+			delete(b.eventFindings, backend)
 		}
 	}
 	b.stale = map[api.Ref]struct{}{} // Maps never shrink, so replace this one.
@@ -141,7 +145,7 @@ func (s *Survey) findingsPerRecord(keys []record.Key, whole *finding) (out []*fi
 		if whole != nil && len(keys) > 1 {
 			t = s.findSafely(k, func() *finding { return s.emptyBackendFinding(k) })
 		}
-		if t != nil && t.Graph != nil { // An internal error has no route.
+		if t != nil && t.Graph != nil { // A finding about a panic names no route that could get the event.
 			out = append(out, t)
 		}
 	}
@@ -149,8 +153,8 @@ func (s *Survey) findingsPerRecord(keys []record.Key, whole *finding) (out []*fi
 }
 
 // emptyBackendFinding returns the finding for the given records of a backend without a ready endpoint, or nil if
-// nothing depends on them. The backend's use as an authorization server takes precedence, since it can make a whole
-// Gateway fail closed. The caller holds s.examineMu.
+// nothing depends on them. If the backend both serves routes and is an authorization server, the finding describes the
+// second use, since that can make a whole Gateway deny all requests. The caller holds s.examineMu.
 func (s *Survey) emptyBackendFinding(keys ...record.Key) (t *finding) {
 	var needed, affected []record.Key // records of the backend, and objects that need them
 	routes := map[record.Key]bool{}
@@ -163,7 +167,7 @@ func (s *Survey) emptyBackendFinding(keys ...record.Key) (t *finding) {
 			if i == 0 {
 				needed = append(needed, k)
 			}
-			if i == 0 || i < maxAffectedRoutes && s.needsBackend(route, k) {
+			if i == 0 || i < maxRoutesInspectedPerBackend && s.needsBackend(route, k) {
 				affected = append(affected, route)
 			}
 		}

@@ -28,7 +28,7 @@ func (w *world) rounds(a *eventSender, box *mailbox) []string {
 
 func TestEachUseOfAServiceGetsAnEvent(t *testing.T) {
 	w, box, a := newWorld(t), &mailbox{}, &eventSender{}
-	w.Writes, w.Cluster = func() bool { return true }, func(string) member.Source { return box }
+	w.WritesAnyCluster, w.WrittenCluster = func() bool { return true }, func(string) member.Source { return box }
 	ports := route("a", "a.example", toShop("80")) + route("b", "b.example", toShop("81"))
 	pods := strings.Replace(service("shop", true), "[{name: a, port: 80}]",
 		"[{name: a, port: 80}, {name: b, port: 81}]", 1)
@@ -51,9 +51,9 @@ func TestEachUseOfAServiceGetsAnEvent(t *testing.T) {
 func TestAWriterThatTakesOverAClusterSendsAllItsEvents(t *testing.T) {
 	const n = maxEventsPerRound + maxEventsPerRound/2
 	p, box := newPodless(t, n), &mailbox{}
-	p.Cluster = func(string) member.Source { return nil }
+	p.WrittenCluster = func(string) member.Source { return nil }
 	p.rounds(&p.events, box)
-	p.Cluster = func(string) member.Source { return box }
+	p.WrittenCluster = func(string) member.Source { return box }
 	if got := p.rounds(&p.events, box); len(slices.Compact(got)) != n || len(box.events) != n {
 		t.Errorf("%d events, want %d different ones", len(box.events), n)
 	}
@@ -101,8 +101,8 @@ func TestRecoveredBackendsLeaveNothingBehind(t *testing.T) {
 		service("shop", false) + service("auth", true), service("shop", false) + service("auth", false)}) {
 		w.put("a", routes, services)
 		w.overview()
-		if b := w.backends; len(b.byRoute) != left || len(b.events) != left || len(w.nonessential) != left {
-			t.Errorf("%d empty backends keep %+v and %v", left, b, w.nonessential)
+		if b := w.backends; len(b.byRoute) != left || len(b.eventFindings) != left || len(w.nonessentialByRoute) != left {
+			t.Errorf("%d empty backends keep %+v and %v", left, b, w.nonessentialByRoute)
 		}
 	}
 }

@@ -19,7 +19,7 @@ const maxCertListeners = 100
 type certListener struct {
 	problems.Listener
 	owner    record.Key
-	sortRank int // 0 if the owner has a finding, otherwise 1
+	sortRank int // 0 if the listener's Gateway or ListenerSet has a finding, otherwise 1
 }
 
 func compareCertListeners(a, b certListener) int {
@@ -33,19 +33,19 @@ func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.Certificate
 	defer s.examineMu.Unlock()
 	out := api.CertificateUse{Findings: []api.Finding{}, Listeners: []api.CertificateListener{}, Unchecked: s.examine()}
 	now := time.Now()
-	s.recheckExpiry(now)
+	s.recheckCertificateValidity(now)
 	c, users := s.listenersUsing(secret)
 	if len(users.values) == 0 {
 		return out, nil
 	}
 	out.Certificate = &problems.Listener{Certificates: []problems.Certificate{c}}.Describe(now)[0]
-	out.NotBefore, out.MoreListeners = c.From.UTC(), users.more
+	out.NotBefore, out.MoreListeners = c.From.UTC(), users.omittedCount
 	if f := c.FindingAt(now); f != nil {
 		out.Findings = append(out.Findings, *f)
 	}
 	for _, u := range users.values {
 		next := api.CertificateListener{Owner: u.Owner, Name: u.Name, Hostname: u.Hostname, Port: u.Port}
-		for _, f := range append(u.Findings(u.Hostname, now), u.HostFindings(s.omittedHosts.hostsOf(u.owner))...) {
+		for _, f := range append(u.Findings(u.Hostname, now), u.HostFindings(s.hostsWithoutCert.hostsOf(u.owner))...) {
 			if f.Severity == api.SeverityError && (f.Subject == secret || f.Subject == u.Owner) {
 				next.Problem = cmp.Or(next.Problem, f.Reason)
 			}
@@ -74,7 +74,7 @@ func (s *Survey) listenersUsing(secret api.Ref) (c problems.Certificate, users t
 				continue
 			}
 			next := certListener{Listener: l, owner: k}
-			if _, suspect := s.flaggedOwners[k]; !suspect {
+			if _, suspect := s.findingsByListenerOwner[k]; !suspect {
 				next.sortRank = 1
 			}
 			c = l.Certificates[i]

@@ -20,8 +20,8 @@ import (
 // Explainer says how Gateways answer a request.
 type Explainer = func(context.Context, api.ExplainQuery) ([]api.Explanation, error)
 
-// WrapExplainer returns an Explainer that adds to the answers of next the failures that the proxies' configuration does
-// not show: clients reject the certificate, or authentication cannot succeed.
+// WrapExplainer returns an Explainer that calls next, and adds to each explanation any failure that the proxies'
+// configuration does not show: clients reject the certificate, or authentication cannot succeed.
 func (s *Survey) WrapExplainer(next Explainer) Explainer {
 	return func(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
 		all, err := next(ctx, q)
@@ -41,8 +41,8 @@ func (s *Survey) WrapExplainer(next Explainer) Explainer {
 	}
 }
 
-// certificateFailure returns why a client that requests u rejects the certificate, or nil. The caller holds
-// s.examineMu.
+// certificateFailure returns why a client that requests the given URL rejects the listener's certificate, or nil. The
+// caller holds s.examineMu.
 func (s *Survey) certificateFailure(e api.Explanation, u *url.URL) *api.Finding {
 	if u.Scheme != "https" && u.Scheme != "tls" {
 		return nil
@@ -51,7 +51,7 @@ func (s *Survey) certificateFailure(e api.Explanation, u *url.URL) *api.Finding 
 	if _, err := netip.ParseAddr(host); err == nil { // Clients send no SNI for an IP address.
 		host = ""
 	}
-	return s.listenerFor(e, portOf(u), host).Failure(host, time.Now())
+	return s.listenerForTLSHandshake(e, portOf(u), host).Failure(host, time.Now())
 }
 
 func hostOf(u *url.URL) string { return strings.TrimSuffix(strings.ToLower(u.Hostname()), ".") }
@@ -110,9 +110,9 @@ func (s *Survey) accessPoliciesIn(e api.Explanation) (out []record.Attached) {
 	return out
 }
 
-// listenerFor returns the listener whose certificates are presented for a host and port, or the zero value. The caller
+// listenerForTLSHandshake returns the listener whose certificates are presented for a host and port, or the zero value. The caller
 // holds s.examineMu.
-func (s *Survey) listenerFor(e api.Explanation, port int, host string) (best problems.Listener) {
+func (s *Survey) listenerForTLSHandshake(e api.Explanation, port int, host string) (best problems.Listener) {
 	gateway := keyOf(api.Ref{Cluster: e.Cluster, Kind: "Gateway", Namespace: e.Namespace, Name: e.Gateway})
 	specific := func(hostname string) int { // an exact hostname wins over a wildcard of the same length
 		return 2*len(hostname) - strings.Count(hostname, "*")
@@ -133,7 +133,8 @@ func (s *Survey) listenerFor(e api.Explanation, port int, host string) (best pro
 	return best
 }
 
-// localListenerName returns the name that a listener has in its Gateway or ListenerSet.
+// localListenerName returns a listener's name without the "namespace/set/" prefix that the listeners of ListenerSets
+// have.
 func localListenerName(listener string) string {
 	return listener[strings.LastIndexByte(listener, '/')+1:]
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// listenerOwner holds the result of examining a Gateway or a ListenerSet.
+// listenerOwner holds the listeners of one Gateway or ListenerSet, and the findings about that object as a whole.
 type listenerOwner struct {
 	gateway        record.Key
 	listeners      []problems.Listener
@@ -19,8 +19,8 @@ type listenerOwner struct {
 	refusedFinding *api.Finding // set if the Gateway is not accepted, regardless of its listeners
 }
 
-// findings returns the findings at time now that no condition shows. hosts lists the hostnames of routes to check
-// against the certificates.
+// findings returns the problems that the object has at the given time and that its conditions do not show. hosts lists
+// the hostnames of routes to check against the certificates.
 func (l listenerOwner) findings(hosts []problems.Host, now time.Time) (out []api.Finding) {
 	if l.orphanFinding != nil {
 		out = append(out, *l.orphanFinding)
@@ -45,17 +45,18 @@ func (l listenerOwner) conditionErrors() (out []api.Finding) {
 	return out
 }
 
-// examineListeners updates s.listenerOwners for a record. The caller holds s.examineMu.
+// examineListeners updates the entry for k in s.listenerOwners, if k is a Gateway or a ListenerSet. The caller holds
+// s.examineMu.
 func (s *Survey) examineListeners(k record.Key) {
 	if k.Kind != record.KindGateway && k.Kind != record.KindListenerSet {
 		return
 	}
 	before := s.listenerOwners[k]
 	delete(s.listenerOwners, k) // Delete first, in case the code below panics.
-	delete(s.flaggedOwners, k)
-	delete(s.invalidOwners, k)
-	omitted := s.omittedHosts[k]
-	delete(s.omittedHosts, k)
+	delete(s.findingsByListenerOwner, k)
+	delete(s.invalidGatewayKeys, k)
+	omitted := s.hostsWithoutCert[k]
+	delete(s.hostsWithoutCert, k)
 	l := listenerOwner{gateway: k, orphanFinding: problems.OrphanFinding(s.state, k),
 		refusedFinding: problems.RefusedGatewayFinding(s.state, k),
 		listeners:      problems.ListenersOf(s.state, k, problems.ServedCertificates(s.state, s.Decrypt))}
@@ -67,22 +68,23 @@ func (s *Survey) examineListeners(k record.Key) {
 	}
 	if !reflect.DeepEqual(before, s.listenerOwners[k]) {
 		s.revision++
-		s.findOmittedHosts(k)
+		s.recordHostsWithoutCert(k)
 	} else if omitted != nil {
-		s.omittedHosts[k] = omitted
+		s.hostsWithoutCert[k] = omitted
 	}
-	s.classifyOwner(k, time.Now())
+	s.flagOwnerIfFailing(k, time.Now())
 	if k == l.gateway && len(l.conditionErrors()) > 0 {
-		s.invalidOwners[k] = struct{}{}
+		s.invalidGatewayKeys[k] = struct{}{}
 	}
 }
 
-// classifyOwner adds an entry of s.listenerOwners to s.flaggedOwners if it has a finding. It also tracks the previous
-// and the next time at which a finding about one of its certificates changes.
-func (s *Survey) classifyOwner(k record.Key, now time.Time) {
+// flagOwnerIfFailing adds the Gateway or ListenerSet k to s.findingsByListenerOwner if it has a finding. It also
+// updates s.lastCertChange and s.nextCertChange from the times at which its certificates become valid, are due for
+// renewal, and expire.
+func (s *Survey) flagOwnerIfFailing(k record.Key, now time.Time) {
 	l := s.listenerOwners[k]
-	if len(s.omittedHosts[k]) > 0 || len(l.findings(nil, now)) > 0 {
-		s.flaggedOwners[k] = nil
+	if len(s.hostsWithoutCert[k]) > 0 || len(l.findings(nil, now)) > 0 {
+		s.findingsByListenerOwner[k] = nil
 	}
 	for _, each := range l.listeners {
 		for _, c := range each.Certificates {
@@ -97,26 +99,27 @@ func (s *Survey) classifyOwner(k record.Key, now time.Time) {
 	}
 }
 
-// ownerFindings returns the findings about an entry of s.flaggedOwners. The caller holds s.examineMu, and has called
-// recheckExpiry.
+// ownerFindings returns the findings about a Gateway or ListenerSet in s.findingsByListenerOwner, and computes them on
+// first use. The caller holds s.examineMu, and has called recheckCertificateValidity.
 func (s *Survey) ownerFindings(k record.Key, now time.Time) []api.Finding {
-	if s.flaggedOwners[k] == nil {
-		s.flaggedOwners[k] = s.listenerOwners[k].findings(s.omittedHosts.hostsOf(k), now)
+	if s.findingsByListenerOwner[k] == nil {
+		s.findingsByListenerOwner[k] = s.listenerOwners[k].findings(s.hostsWithoutCert.hostsOf(k), now)
 	}
-	return s.flaggedOwners[k]
+	return s.findingsByListenerOwner[k]
 }
 
-// recheckExpiry reclassifies all listeners if the passage of time has changed the finding about any certificate. It
-// also handles a clock that was set back. The caller holds s.examineMu.
-func (s *Survey) recheckExpiry(now time.Time) {
+// recheckCertificateValidity rebuilds s.findingsByListenerOwner if any certificate has become valid, become due for
+// renewal or expired since the last rebuild, or if the clock was set back past such a moment. The caller holds
+// s.examineMu.
+func (s *Survey) recheckCertificateValidity(now time.Time) {
 	if (s.nextCertChange.IsZero() || !now.After(s.nextCertChange)) && !now.Before(s.lastCertChange) {
 		return
 	}
 	s.nextCertChange, s.lastCertChange = time.Time{}, time.Time{}
 	s.revision++
-	clear(s.flaggedOwners)
+	clear(s.findingsByListenerOwner)
 	for k := range s.listenerOwners {
-		s.classifyOwner(k, now)
+		s.flagOwnerIfFailing(k, now)
 	}
 }
 
@@ -125,16 +128,16 @@ func (s *Survey) recheckExpiry(now time.Time) {
 func (s *Survey) failures(now time.Time) []*finding {
 	s.updateFindings(now)
 	return s.failureList.get(s.revision, func() []*finding {
-		return append(slices.AppendSeq(s.listenerFailures(now), maps.Values(s.backends.findings)), s.failingRules()...)
+		return append(slices.AppendSeq(s.listenerFailures(now), maps.Values(s.backends.findings)), s.ruleFindingsPerSubject()...)
 	})
 }
 
-// listenerFailures returns the findings about s.flaggedOwners. A Secret that several listeners share gets a single
-// finding. The caller holds s.examineMu.
+// listenerFailures returns the findings about the Gateways and ListenerSets in s.findingsByListenerOwner. A Secret that
+// several listeners share gets a single finding. The caller holds s.examineMu.
 func (s *Survey) listenerFailures(now time.Time) (all []*finding) {
 	known := map[api.Ref]*finding{} // by Secret
 	// Sort the keys to make the result deterministic.
-	for _, k := range slices.SortedFunc(maps.Keys(s.flaggedOwners), record.Key.Compare) {
+	for _, k := range slices.SortedFunc(maps.Keys(s.findingsByListenerOwner), record.Key.Compare) {
 		l := s.listenerOwners[k]
 		for _, f := range s.ownerFindings(k, now) {
 			if t := known[f.Subject]; t != nil {
@@ -158,8 +161,9 @@ func (s *Survey) listenerFailures(now time.Time) (all []*finding) {
 	return all
 }
 
-// batchesPerView limits how many batches of changed records one view examines. Run examines the rest.
-const batchesPerView = 5
+// maxBatchesPerView limits how many batches of changed records are examined while one view is built. Run examines the
+// rest in the background.
+const maxBatchesPerView = 5
 
 // AddFailures sets the fields of a view that say which requests fail; see api.View. The overview shows the same
 // findings.
@@ -172,15 +176,15 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	defer s.examineMu.Unlock()
 	left := s.examine()
 	if !whole {
-		s.recheckExpiry(time.Now())
+		s.recheckCertificateValidity(time.Now())
 		v.FailuresRevision, v.Failures = s.revision, s.orphanFindings(q)
 		return
 	}
-	for n := 1; n < batchesPerView && left > 0; n++ {
+	for n := 1; n < maxBatchesPerView && left > 0; n++ {
 		left = s.examine()
 	}
-	s.caughtUp = s.caughtUp || left == 0 && (s.Leads() || v.Edge != nil && v.Edge.Ready)
-	if !s.caughtUp {
+	s.initialBacklogExamined = s.initialBacklogExamined || left == 0 && (s.Leads() || v.Edge != nil && v.Edge.Ready)
+	if !s.initialBacklogExamined {
 		v.Unexamined = left // Only the initial backlog is reported. A later backlog is just a short delay.
 	}
 	now, edge := time.Now(), v.Edge != nil
@@ -189,38 +193,38 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 		version = s.revision
 	}
 	p := s.viewFailures.get(version, edge, func() findingPage { return s.failurePage(edge, now) })
-	v.Failures, v.MoreFailures = slices.Clone(p.findings), p.more
+	v.Failures, v.MoreFailures = slices.Clone(p.findings), p.omittedCount
 }
 
-// failurePage returns the failures that a view lists, and counts the errors that do not fit. The caller holds
-// s.examineMu.
+// failurePage returns the failures that a view lists, and counts the errors that exceed the limit of maxFindings. edge
+// says whether the view is for an edge replica. The caller holds s.examineMu.
 func (s *Survey) failurePage(edge bool, now time.Time) (p findingPage) {
 	all := s.failures(now)
 	if edge {
 		all = slices.Concat(all, s.conditionErrors())
 	}
-	if edge || len(all) > maxFindings { // Otherwise Summarize groups them by cause, along with the conditions.
+	if edge || len(all) > maxFindings { // Otherwise Summarize groups them later, together with the conditions.
 		all = groupByCause(all)
 	}
 	for _, t := range all {
 		p.tally.Add(t.Severity)
 	}
 	p.findings = mostUrgent(all)
-	p.more = max(0, p.tally.Errors-len(p.findings))
+	p.omittedCount = max(0, p.tally.Errors-len(p.findings))
 	return p
 }
 
 // conditionErrors returns the errors that the statuses of objects would show. It is for an edge replica, which knows no
 // statuses. The caller holds s.examineMu.
 func (s *Survey) conditionErrors() []*finding {
-	all := slices.AppendSeq(s.invalidGateways(), maps.Values(s.statusFindings))
+	all := slices.AppendSeq(s.gatewayConditionFindings(), maps.Values(s.statusFindings))
 	return slices.DeleteFunc(all, func(t *finding) bool { return t.Severity != api.SeverityError })
 }
 
-// invalidGateways returns the findings from the conditions of Gateways, which s.statusFindings does not include. The
+// gatewayConditionFindings returns the findings from the conditions of Gateways, which s.statusFindings does not include. The
 // caller holds s.examineMu.
-func (s *Survey) invalidGateways() (out []*finding) {
-	for k := range s.invalidOwners {
+func (s *Survey) gatewayConditionFindings() (out []*finding) {
+	for k := range s.invalidGatewayKeys {
 		for _, f := range s.listenerOwners[k].conditionErrors() {
 			out = append(out, &finding{Finding: f, key: k})
 		}
@@ -229,10 +233,10 @@ func (s *Survey) invalidGateways() (out []*finding) {
 }
 
 // orphanFindings returns the findings about the Gateways and ListenerSets that a query selects but no controller
-// serves. A view does not list the objects themselves. The caller holds s.examineMu.
+// serves. A view omits such objects, so only these findings mention them. The caller holds s.examineMu.
 func (s *Survey) orphanFindings(q api.Query) []api.Finding {
 	var selected []*finding
-	for k := range s.flaggedOwners {
+	for k := range s.findingsByListenerOwner {
 		kind := api.Gateways
 		if k.Kind == record.KindListenerSet {
 			kind = api.ListenerSets

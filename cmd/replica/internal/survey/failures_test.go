@@ -136,7 +136,7 @@ func TestACertificateExpiresWithoutAChange(t *testing.T) {
 
 func TestStatusIsNotHealthyBeforeAllIsExamined(t *testing.T) {
 	w := newWorld(t)
-	for i := range batchesPerView*batchSize + 1 {
+	for i := range maxBatchesPerView*examineBatchSize + 1 {
 		w.markChanged([]record.Key{{Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/", i)}})
 	}
 	for _, healthy := range []bool{false, true} {
@@ -235,7 +235,7 @@ func (m *mailbox) Notify(n member.Notice) {
 
 func TestALastingFailureGetsOneEvent(t *testing.T) {
 	w, box, events, leads := newWorld(t), &mailbox{}, &eventSender{}, true
-	w.Writes, w.Cluster = func() bool { return leads }, func(string) member.Source { return box }
+	w.WritesAnyCluster, w.WrittenCluster = func() bool { return leads }, func(string) member.Source { return box }
 	rounds := func(when string, n int, want ...string) {
 		t.Helper()
 		box.events = nil
@@ -273,7 +273,7 @@ func BenchmarkFailures(b *testing.B) {
 		k := record.Key{Namespace: fmt.Sprint("tenant-", i), Kind: record.KindListenerSet}
 		s.listenerOwners[k] = listenerOwner{listeners: []problems.Listener{{Certificates: []problems.Certificate{{Secret: k,
 			From: time.Now().Add(-time.Hour), Until: time.Now().Add(time.Hour)}}}}}
-		s.classifyOwner(k, time.Now())
+		s.flagOwnerIfFailing(k, time.Now())
 	}
 	for b.Loop() {
 		s.AddFailures(&api.View{}, api.Query{OmitLive: true})

@@ -16,22 +16,22 @@ import (
 
 // Limits on the size of a graph.
 const (
-	maxRoutes          = 25
-	maxListenerSets    = 10 // in addition to the ListenerSets that the graph's routes are attached to
-	maxAddresses       = 12
-	maxVersions        = 20
-	maxProxyNames      = 12
-	maxPolicyListeners = 8 // listeners for which the policies of each rule are listed
+	maxGraphRoutes         = 25
+	maxGraphListenerSets   = 10 // in addition to the ListenerSets that the graph's routes are attached to
+	maxAddressesPerBackend = 12
+	maxProxyVersions       = 20
+	maxProxyNames          = 12
+	maxPolicyListeners     = 8 // how many listeners a rule's effective policies are listed for
 )
 
 // graphBuilder holds a graph while it is being built.
 type graphBuilder struct {
 	api.Graph
-	state    *assemble.State
-	source   Source
-	view     api.View // lists the Gateways in the subject's cluster
-	proxies  map[string][]xds.Report
-	bindings []assemble.Binding // the bindings of the routes added so far
+	state          *assemble.State
+	source         Source
+	view           api.View // lists the Gateways in the subject's cluster
+	proxiesByFleet map[string][]xds.Report
+	bindings       []assemble.Binding // the bindings of the routes added so far
 }
 
 // Graph returns the traffic graph of a Gateway or a route, from the listeners to the pods.
@@ -40,11 +40,11 @@ func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error)
 	if err != nil {
 		return api.Graph{}, err
 	}
-	d := &graphBuilder{state: s.State(), source: s.Source, view: v, proxies: map[string][]xds.Report{},
+	d := &graphBuilder{state: s.State(), source: s.Source, view: v, proxiesByFleet: map[string][]xds.Report{},
 		Graph: api.Graph{Subject: api.Ref(q), Index: v.Index, Notice: v.Notice, Gateways: []api.GraphGateway{},
 			Routes: []api.GraphRoute{}, Backends: []api.GraphBackend{}}}
 	for _, p := range v.Proxies {
-		d.proxies[p.Fleet] = append(d.proxies[p.Fleet], p)
+		d.proxiesByFleet[p.Fleet] = append(d.proxiesByFleet[p.Fleet], p)
 	}
 	for _, c := range v.Clusters {
 		if c.Name == q.Cluster {
@@ -106,14 +106,14 @@ type graphOutline struct {
 func (s *Survey) outlineOf(gateway record.Key) graphOutline {
 	findings, version := s.currentFindings()
 	return s.outlines.get(version, gateway, func() graphOutline {
-		state, others := s.State(), topN[record.Key]{n: maxRoutes, compare: record.Key.Compare}
+		state, others := s.State(), topN[record.Key]{n: maxGraphRoutes, compare: record.Key.Compare}
 		for route := range state.EachRouteOf(gateway) {
 			others.add(route)
 		}
 		routes, sets := objectsWithFindings(gateway, findings)
-		return graphOutline{routes: appendUnique(routes, others.values, maxRoutes),
-			sets:       appendUnique(sets, state.ListenerSetsOf(gateway), maxListenerSets),
-			routeCount: len(others.values) + others.more}
+		return graphOutline{routes: appendUnique(routes, others.values, maxGraphRoutes),
+			sets:       appendUnique(sets, state.ListenerSetsOf(gateway), maxGraphListenerSets),
+			routeCount: len(others.values) + others.omittedCount}
 	})
 }
 
@@ -143,9 +143,9 @@ func objectsWithFindings(gateway record.Key, findings []*finding) (routes, sets 
 	}
 	for _, t := range found.values {
 		if t.key.Kind == record.KindListenerSet {
-			sets = appendUnique(sets, []record.Key{t.key}, maxListenerSets)
+			sets = appendUnique(sets, []record.Key{t.key}, maxGraphListenerSets)
 		} else if t.Graph != nil && t.Graph.Kind != "Gateway" {
-			routes = appendUnique(routes, []record.Key{keyOf(*t.Graph)}, maxRoutes)
+			routes = appendUnique(routes, []record.Key{keyOf(*t.Graph)}, maxGraphRoutes)
 		}
 	}
 	return routes, sets
@@ -165,7 +165,8 @@ func appendUnique[T comparable](list, values []T, limit int) []T {
 }
 
 // describeGateway returns the graph node of a Gateway. It includes the given ListenerSets, and every ListenerSet that a
-// route of the graph is attached to. index is the index of the graph's subject.
+// route of the graph is attached to. index is the log index of the last change to the object that the graph is about;
+// the node shows which proxies have received that change.
 func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record.Key) (api.GraphGateway, bool) {
 	i := slices.IndexFunc(d.view.Gateways, func(g api.Gateway) bool {
 		return g.Namespace == k.Namespace && g.Name == k.Name
@@ -175,14 +176,14 @@ func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record
 	}
 	fleet := fleetOf(k)
 	g := api.GraphGateway{Gateway: d.view.Gateways[i]}
-	g.Versions = proxyVersions(d.proxies[fleet], d.source.RequiredIndex(fleet, index))
+	g.Versions = proxyVersions(d.proxiesByFleet[fleet], d.source.RequiredIndex(fleet, index))
 	served, _ := d.state.InEffect(fleet, k)
 	if r, ok := served.Value.(*record.Gateway); ok {
 		g.Policies = d.describePolicies(explain.PoliciesOf(r.Object, r.Policies))
 	}
 	for _, b := range d.bindings {
 		if b.Gateway == k && b.Set != nil {
-			sets = appendUnique(sets, []record.Key{*b.Set}, maxListenerSets+maxRoutes)
+			sets = appendUnique(sets, []record.Key{*b.Set}, maxGraphListenerSets+maxGraphRoutes)
 		}
 	}
 	for _, set := range sets {
@@ -199,7 +200,8 @@ func (d *graphBuilder) describeGateway(k record.Key, index uint64, sets []record
 	return g, true
 }
 
-// proxyVersions groups proxies by their state and their ACKed index, with the oldest index first.
+// proxyVersions groups proxies by their state and their ACKed index, with the oldest index first. due is the index that
+// a proxy must have ACKed to have the current version of the object that the graph is about.
 func proxyVersions(proxies []xds.Report, due uint64) []api.ProxyVersion {
 	var out []api.ProxyVersion
 	for _, p := range proxies {
@@ -216,7 +218,7 @@ func proxyVersions(proxies []xds.Report, due uint64) []api.ProxyVersion {
 		}
 	}
 	slices.SortStableFunc(out, func(a, b api.ProxyVersion) int { return cmp.Compare(a.Acked, b.Acked) })
-	out, _ = truncateList(out, maxVersions)
+	out, _ = truncateList(out, maxProxyVersions)
 	return out
 }
 
@@ -230,7 +232,7 @@ func (d *graphBuilder) describeRoute(k record.Key, s assemble.RouteStatus) api.R
 	}
 	out.Parents = statusview.ComposedParents(s, func(fleet string) (c status.Convergence) {
 		due := d.source.RequiredIndex(fleet, s.Index)
-		for _, p := range d.proxies[fleet] {
+		for _, p := range d.proxiesByFleet[fleet] {
 			c.Counted++
 			if p.Acked >= due {
 				c.Acked++
@@ -244,7 +246,7 @@ func (d *graphBuilder) describeRoute(k record.Key, s assemble.RouteStatus) api.R
 // describePolicies returns the given policies together with their conditions.
 func (d *graphBuilder) describePolicies(all []explain.Policy) (out []api.GraphPolicy) {
 	for _, p := range all {
-		if p.Global { // The version of a global policy that is in force is always valid.
+		if p.Global { // Only a valid version of a global policy takes effect, so it has no problem to show.
 			out = append(out, api.GraphPolicy{Policy: p, Conditions: []api.Condition{}})
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hostCounts counts routes by host, for each Gateway and ListenerSet.
+// hostCounts holds, for each Gateway and ListenerSet, the number of attached routes that use each hostname.
 type hostCounts map[record.Key]map[problems.Host]int
 
 // add adds n to the count of a host, and removes entries that become empty.
@@ -30,8 +30,8 @@ func (c hostCounts) hostsOf(owner record.Key) []problems.Host {
 	return slices.Collect(maps.Keys(c[owner]))
 }
 
-// omitsHost reports whether the certificates of any listener fail to cover a host.
-func (l listenerOwner) omitsHost(h problems.Host) bool {
+// lacksCertFor reports whether any listener serves a host without having a certificate that covers it.
+func (l listenerOwner) lacksCertFor(h problems.Host) bool {
 	return slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.LacksCertFor(h) })
 }
 
@@ -49,30 +49,30 @@ func (s *Survey) examineHosts(route record.Key) {
 		delete(s.routeHosts, route)
 	}
 	for _, h := range before {
-		s.countHost(h, -1)
+		s.addToHostCount(h, -1)
 	}
 	for _, h := range after {
-		s.countHost(h, 1)
+		s.addToHostCount(h, 1)
 	}
 }
 
-func (s *Survey) countHost(h problems.Host, n int) {
+func (s *Survey) addToHostCount(h problems.Host, n int) {
 	s.hosts.add(h, n)
-	if s.listenerOwners[h.Owner].omitsHost(h) {
-		s.omittedHosts.add(h, n)
+	if s.listenerOwners[h.Owner].lacksCertFor(h) {
+		s.hostsWithoutCert.add(h, n)
 		s.revision++
-		delete(s.flaggedOwners, h.Owner)
-		s.classifyOwner(h.Owner, time.Now())
+		delete(s.findingsByListenerOwner, h.Owner)
+		s.flagOwnerIfFailing(h.Owner, time.Now())
 	}
 }
 
-// findOmittedHosts records the hosts of a Gateway or a ListenerSet that its certificates do not cover. s.omittedHosts
+// recordHostsWithoutCert records the hosts of a Gateway or a ListenerSet that its certificates do not cover. s.hostsWithoutCert
 // must have no entry for owner.
-func (s *Survey) findOmittedHosts(owner record.Key) {
+func (s *Survey) recordHostsWithoutCert(owner record.Key) {
 	l := s.listenerOwners[owner]
 	for h, n := range s.hosts[owner] {
-		if l.omitsHost(h) {
-			s.omittedHosts.add(h, n)
+		if l.lacksCertFor(h) {
+			s.hostsWithoutCert.add(h, n)
 		}
 	}
 }

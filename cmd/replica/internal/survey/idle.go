@@ -10,13 +10,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// filterSpec has the backends that a filter of a rule names.
+// filterSpec holds the backend references of one filter in the spec of a route rule.
 type filterSpec struct {
 	RequestMirror, ExternalAuth struct{ BackendRef *backendRef }
 }
 
 // nonessentialBackends returns the backends of a route that no response depends on: backends with weight 0, and
-// mirrors. It returns nil if the record lacks the spec.
+// mirrors. It returns nil if the route's stored record does not include its spec.
 func (s Source) nonessentialBackends(route record.Key) ([]record.Key, error) {
 	var spec struct {
 		Rules []struct {
@@ -56,31 +56,34 @@ func (s Source) nonessentialBackends(route record.Key) ([]record.Key, error) {
 	}), nil
 }
 
-// needsBackend reports whether the responses of a route depend on the given backend. It is called only for backends
-// without endpoints, and reads each version of a route once. The caller holds s.examineMu.
+// needsBackend reports whether the responses of a route depend on the given backend. It must read the route from the
+// store, so it is called only for backends without endpoints, and caches the result for each version of the route. The
+// caller holds s.examineMu.
 func (s *Survey) needsBackend(route, backend record.Key) bool {
 	served, _ := s.state.InEffect("", route)
-	known := s.nonessential[route]
-	if known.hash != served.Hash {
+	known := s.nonessentialByRoute[route]
+	if known.routeHash != served.Hash {
 		idle, err := s.nonessentialBackends(route)
 		if err != nil { // Treat all backends as needed until the route is examined again.
 			s.markChanged([]record.Key{route})
 		}
 		known = nonessentialEntry{served.Hash, idle}
-		s.nonessential[route] = known
+		s.nonessentialByRoute[route] = known
 	}
 	return !slices.Contains(known.backends, backend) && !problems.IsOverruled(s.state, route)
 }
 
 // nonessentialEntry caches the result of nonessentialBackends for one version of a route.
 type nonessentialEntry struct {
-	hash     string
-	backends []record.Key
+	routeHash string
+	backends  []record.Key
 }
 
-// dependentRoutes returns the routes that refer to a backend, starting at the first route whose responses depend on it.
-// The later routes are not read, so they may not depend on the backend. dependentRoutes also records that the backend's
-// finding depends on every route that refers to it. The caller holds s.examineMu.
+// dependentRoutes returns the routes that refer to a backend, without the leading routes whose responses do not depend
+// on it. Only the first route returned is certain to depend on the backend, since the rest are not checked.
+//
+// It also adds all referring routes to s.backends.byRoute, so that a change to any of them invalidates the backend's
+// finding. The caller holds s.examineMu.
 func (s *Survey) dependentRoutes(backend record.Key) []record.Key {
 	all := s.state.AllRoutesTo(backend)
 	ref := problems.BackendRef(backend)

@@ -168,7 +168,7 @@ func (w *world) randomStep(t *testing.T, r *rand.Rand, clusters map[string]map[s
 	case n < 19:
 		return w.rebuild(r)
 	case n < 21:
-		for i := range batchSize + batchSize/2 { // Each batch then takes only some of the real changes.
+		for i := range examineBatchSize + examineBatchSize/2 { // Each batch then takes only some of the real changes.
 			w.markChanged([]record.Key{{Kind: record.KindNamespace, Name: fmt.Sprint("gone-", i)}})
 		}
 		return "a backlog"
@@ -250,7 +250,7 @@ func newPodless(t testing.TB, n int) *podless {
 	}
 	p := &podless{world: newWorld(t), manifests: all.String()}
 	box := &mailbox{}
-	p.Writes, p.Cluster = func() bool { return true }, func(string) member.Source { return box }
+	p.WritesAnyCluster, p.WrittenCluster = func() bool { return true }, func(string) member.Source { return box }
 	p.change("a.example", true)
 	if errors := p.overview().Errors; errors != n {
 		t.Fatalf("%d errors, want %d", errors, n)

@@ -4,7 +4,7 @@ package survey
 
 import "sync"
 
-// maxMemoEntries limits the size of a memo, because its keys may come from queries.
+// maxMemoEntries limits the size of a memo, whose keys may come from users' queries and so are unbounded.
 const maxMemoEntries = 32
 
 // A memo caches computed values until the version of their input changes. Readers must not modify the values.

@@ -26,12 +26,12 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 	ranked, page, unchecked := s.rankFindings(v, q.Cluster)
 	state, totals := s.State(), v.Totals()
 	if all := state.RouteCount(); v.RouteCount == nil { // only a leader knows which routes are live
-		totals.Routes = api.Count{Good: max(0, all-ranked.badRoutes), Total: all}
+		totals.Routes = api.Count{Good: max(0, all-ranked.routesWithFindingCount), Total: all}
 	}
 	out := api.Overview{Index: v.Index, Time: v.Knowledge.Time, Leader: v.Leader, Notice: v.Notice, Edge: v.Edge,
 		Unchecked: unchecked, ClusterCount: totals.Clusters, Gateways: totals.Gateways, Routes: totals.Routes,
 		Proxies: totals.Proxies, Replicas: totals.Replicas, Tally: page.tally, Findings: slices.Clone(page.findings),
-		MoreFindings: page.more}
+		MoreFindings: page.omittedCount}
 	clusters := summarizeClusters(state, v, totals.Fleets, ranked)
 	if q.Cluster != "" {
 		clusters = slices.DeleteFunc(clusters, func(c api.ClusterSummary) bool { return c.Name != q.Cluster })
@@ -56,8 +56,8 @@ func viewFindings(v api.View) (out []*finding) {
 	return out
 }
 
-// summarizeClusters returns all member clusters with their Gateways, the least healthy first. proxies is keyed by
-// fleet.
+// summarizeClusters returns all member clusters with their Gateways, the least healthy first. The proxies map holds the
+// proxy counts by fleet name.
 func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api.Count,
 	ranked *ranking) []api.ClusterSummary {
 	clusters := map[string]*api.ClusterSummary{}
@@ -73,7 +73,7 @@ func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api
 			cluster(c.Name).Drained = c.Drain.Percent
 		}
 	}
-	for name, tally := range ranked.clusters {
+	for name, tally := range ranked.tallyByCluster {
 		cluster(name).Tally = tally
 	}
 	for _, g := range v.Gateways {
@@ -82,7 +82,7 @@ func summarizeClusters(state *assemble.State, v api.View, proxies map[string]api
 		_, routes := state.SizeOf(k)
 		n := proxies[fleetOf(k)]
 		c.Gateways = append(c.Gateways, api.GatewaySummary{Namespace: g.Namespace, Name: g.Name,
-			Tally: ranked.gateways[k], Routes: routes, Proxies: n})
+			Tally: ranked.tallyByGateway[k], Routes: routes, Proxies: n})
 		c.Proxies = api.Count{Good: c.Proxies.Good + n.Good, Total: c.Proxies.Total + n.Total}
 	}
 	var out []api.ClusterSummary

@@ -12,15 +12,15 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A ranking holds the findings in the form that overviews show. It stays valid until a finding appears, disappears or
-// changes. Most configuration changes affect no finding.
+// A ranking holds the findings grouped by root cause and counted per cluster and Gateway, as overviews show them. It
+// can be reused until a finding appears, disappears or changes, which most configuration changes do not cause.
 type ranking struct {
-	input     rankingInput
-	findings  []*finding // one finding per root cause
-	badRoutes int        // the number of routes with a finding, before grouping by cause
-	clusters  map[string]api.Tally
-	gateways  map[record.Key]api.Tally
-	pages     map[string]findingPage // by cluster, or "" for all; guarded by Survey.examineMu
+	input                  rankingInput
+	findings               []*finding // one finding per root cause
+	routesWithFindingCount int        // the number of routes with a finding, before grouping by cause
+	tallyByCluster         map[string]api.Tally
+	tallyByGateway         map[record.Key]api.Tally
+	pages                  map[string]findingPage // by cluster, or "" for all; guarded by Survey.examineMu
 }
 
 // rankingInput holds everything that a ranking is computed from.
@@ -32,9 +32,9 @@ type rankingInput struct {
 
 // A findingPage holds the most urgent findings of one or all clusters, and a count of all their findings.
 type findingPage struct {
-	findings []api.Finding
-	tally    api.Tally
-	more     int
+	findings     []api.Finding
+	tally        api.Tally
+	omittedCount int
 }
 
 // rankFindings ranks the findings of a view together with the Survey's findings. It returns the ranking, its page for a
@@ -56,19 +56,19 @@ func (s *Survey) rankFindings(v api.View, cluster string) (r *ranking, p finding
 
 func newRanking(from rankingInput, own []*finding) *ranking {
 	r := &ranking{input: from, findings: groupByCause(slices.Concat(own, from.viewFindings)),
-		clusters: map[string]api.Tally{},
-		gateways: map[record.Key]api.Tally{}, pages: map[string]findingPage{}}
+		tallyByCluster: map[string]api.Tally{},
+		tallyByGateway: map[record.Key]api.Tally{}, pages: map[string]findingPage{}}
 	for _, t := range own {
 		if t.key.Kind == record.KindRoute {
-			r.badRoutes++
+			r.routesWithFindingCount++
 		}
 	}
 	for _, t := range r.findings {
 		if t.Subject.Cluster != "" {
-			addToTally(r.clusters, t.Subject.Cluster, t)
+			addToTally(r.tallyByCluster, t.Subject.Cluster, t)
 		}
 		for _, g := range t.gateways {
-			addToTally(r.gateways, g, t)
+			addToTally(r.tallyByGateway, g, t)
 		}
 	}
 	return r
@@ -81,8 +81,9 @@ func addToTally[K comparable](tallies map[K]api.Tally, k K, t *finding) {
 }
 
 func (r *ranking) pageFor(cluster string) findingPage {
-	// A query can name any cluster, so do not cache this page.
-	if _, hasFindings := r.clusters[cluster]; cluster != "" && !hasFindings {
+	// Do not cache the empty page of a cluster without findings: queries can name any cluster, so the cache would grow
+	// without limit.
+	if _, hasFindings := r.tallyByCluster[cluster]; cluster != "" && !hasFindings {
 		return findingPage{findings: []api.Finding{}}
 	}
 	p, known := r.pages[cluster]
@@ -97,14 +98,14 @@ func (r *ranking) pageFor(cluster string) findingPage {
 		}
 	}
 	p.findings = mostUrgent(selected)
-	p.more = len(selected) - len(p.findings)
+	p.omittedCount = len(selected) - len(p.findings)
 	r.pages[cluster] = p
 	return p
 }
 
-// compareUrgency orders findings by severity, then by how much they affect, and then newest first.
+// compareUrgency orders findings by severity, then by how many requests they affect, and then newest first.
 func compareUrgency(a, b *finding) int {
-	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), a.rank()-b.rank(), cmp.Compare(b.index, a.index)); c != 0 {
+	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), a.impactRank()-b.impactRank(), cmp.Compare(b.index, a.index)); c != 0 {
 		return c
 	}
 	return cmp.Or(strings.Compare(a.Subject.Cluster, b.Subject.Cluster), a.key.Compare(b.key),
@@ -112,12 +113,13 @@ func compareUrgency(a, b *finding) int {
 }
 
 // indirectRank returns 1 for a finding that makes no request fail by itself, and 0 for any other finding.
-func indirectRank(t *finding) int { return min(1, max(0, t.rank())) }
+func indirectRank(t *finding) int { return min(1, max(0, t.impactRank())) }
 
-func (t *finding) rank() int { return t.rootCauseInput().Rank() }
+func (t *finding) impactRank() int { return t.rootCauseInput().Rank() }
 
-// mostUrgent returns up to maxFindings findings, the most urgent first. Clusters take turns within a severity, so that
-// a thousand broken routes in one cluster do not hide the only broken route in another.
+// mostUrgent returns up to maxFindings findings, the most urgent first. Among findings of equal severity, it takes one
+// from each cluster in turn, so that a thousand broken routes in one cluster do not hide the only broken route in
+// another.
 func mostUrgent(findings []*finding) []api.Finding {
 	clusters := map[string]*topN[*finding]{}
 	for _, t := range findings {

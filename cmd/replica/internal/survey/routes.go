@@ -31,9 +31,9 @@ func (s *Survey) examineRules(k record.Key) {
 	}
 }
 
-// failingRules returns the findings in s.ruleFailures, one per subject. The caller holds s.examineMu.
-func (s *Survey) failingRules() []*finding {
-	first := map[api.Ref]*finding{} // All routes of a listener can have the listener's policy as their subject.
+// ruleFindingsPerSubject returns the findings in s.ruleFailures, one per subject. The caller holds s.examineMu.
+func (s *Survey) ruleFindingsPerSubject() []*finding {
+	first := map[api.Ref]*finding{} // Many routes can fail because of one policy on their listener.
 	for _, t := range s.ruleFailures {
 		if other := first[t.Subject]; other == nil || t.key.Compare(other.key) < 0 {
 			first[t.Subject] = t
@@ -42,8 +42,8 @@ func (s *Survey) failingRules() []*finding {
 	return slices.Collect(maps.Values(first))
 }
 
-// routeFailure returns why requests fail when they reach a route through the given bindings. It returns nil if they do
-// not fail, or if a condition of the route already reports the failure. The caller holds s.examineMu.
+// routeFailure returns why requests fail when they reach a route through the listeners in bindings. It returns nil if
+// they do not fail, or if a condition of the route already reports the failure. The caller holds s.examineMu.
 func (s *Survey) routeFailure(route record.Key, bindings []assemble.Binding) *api.Finding {
 	s.examineIfChanged(route)
 	if s.ruleFailures[route] != nil {
@@ -63,7 +63,7 @@ func (s *Survey) routeFailure(route record.Key, bindings []assemble.Binding) *ap
 func (s *Survey) backendFailure(route record.Key) *api.Finding {
 	for _, k := range s.state.BackendsOf(route) {
 		s.examineIfChanged(k)
-		if _, empty := s.emptyRecords[k]; empty && s.needsBackend(route, k) {
+		if _, empty := s.emptyBackendRecords[k]; empty && s.needsBackend(route, k) {
 			return problems.EmptyBackendFinding(k, refOf(route), 1)
 		}
 		for _, policy := range problems.BlockingTLSPolicies(s.state, k) {

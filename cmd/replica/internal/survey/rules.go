@@ -46,8 +46,8 @@ func backendsOf(rule record.Rule) (out []record.Key) {
 	return out
 }
 
-// addRoute adds a route and its backends to the graph, in the version that is served to a Gateway's proxies. The zero
-// key means any Gateway.
+// addRoute adds a route and its backends to the graph, in the version that is served to the proxies of the given
+// Gateway. If gateway is the zero key, the version is not specific to a Gateway.
 func (d *graphBuilder) addRoute(k record.Key, route api.Route, gateway record.Key, bindings []assemble.Binding) {
 	fleet := ""
 	if gateway != (record.Key{}) {
@@ -89,7 +89,8 @@ func listenerOf(b assemble.Binding) api.ListenerRef {
 }
 
 // addBackendShares adds the backends of a rule to the graph, and returns the traffic share of each backendRef. resolved
-// lists the rule's backend records. It is empty if a policy makes the rule fail closed.
+// lists the keys of the rule's backend records. closed means that a policy makes the rule deny all requests, in which
+// case resolved is empty.
 func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backendRef, resolved []record.Key,
 	closed bool) (out []api.GraphShare) {
 	total := 0.0
@@ -128,7 +129,7 @@ func (d *graphBuilder) addBackendShares(route, gateway record.Key, refs []backen
 func (d *graphBuilder) describeBackend(node *api.GraphBackend, gateway, k record.Key) {
 	to := explain.DestinationOf(d.state, gateway, k)
 	node.Endpoints, node.Problem = to.Endpoints, truncateText(to.Problem)
-	node.Addresses, _ = truncateList(to.Addresses, maxAddresses)
+	node.Addresses, _ = truncateList(to.Addresses, maxAddressesPerBackend)
 	for _, key := range d.state.PoliciesOf(k.Cluster, k.Namespace) { // Add the Gateway API policies of the Service.
 		served, _ := d.state.InEffect("", key)
 		p, ok := served.Value.(*record.Policy)

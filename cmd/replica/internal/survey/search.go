@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const maxHits = 300
+const maxSearchHits = 300
 
 // matchQuality says how well an object matches a search. Lower is better.
 type matchQuality int
@@ -26,7 +26,7 @@ const (
 	matchNone
 )
 
-var matchNames = [...]string{"Exact", "Wildcard", "Partial", "Name", "AnyHost"}
+var matchQualityNames = [...]string{"Exact", "Wildcard", "Partial", "Name", "AnyHost"}
 
 type searchHit struct {
 	key      record.Key
@@ -40,7 +40,7 @@ func compareHits(a, b searchHit) int {
 		a.key.Compare(b.key))
 }
 
-// routesWithFindings returns the set of routes that the given findings link to.
+// routesWithFindings returns the set of routes that the given findings name in their Graph field.
 func routesWithFindings(findings []*finding) map[record.Key]bool {
 	out := map[record.Key]bool{}
 	for _, t := range findings {
@@ -79,8 +79,9 @@ func newMatcher(text string) func(k record.Key, hostname string) matchQuality {
 // bestHits returns the objects that match a text best.
 func bestHits(state *assemble.State, text string, findings []*finding) topN[searchHit] {
 	matches, hasFinding := newMatcher(text), routesWithFindings(findings)
-	found := topN[searchHit]{n: maxHits, compare: compareHits}
-	best := searchHit{match: matchNone} // The best hit of the current object. Its hostnames are consecutive.
+	found := topN[searchHit]{n: maxSearchHits, compare: compareHits}
+	// The best hit for the current object; the loop yields an object's hostnames together.
+	best := searchHit{match: matchNone}
 	flush := func(next record.Key) {
 		if best.match != matchNone {
 			if !hasFinding[best.key] {
@@ -105,11 +106,11 @@ func bestHits(state *assemble.State, text string, findings []*finding) topN[sear
 // Search returns the routes and Gateways, in all member clusters, whose hostname or name matches the query.
 func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResult, error) {
 	findings, version := s.currentFindings()
-	state := s.State() // The state is at least as new as version.
+	state := s.State() // Read after the findings, so that no older result is cached under this version.
 	found := s.searchHits.get(version, q.Text, func() topN[searchHit] { return bestHits(state, q.Text, findings) })
-	out := api.SearchResult{Hits: []api.Hit{}, More: found.more}
+	out := api.SearchResult{Hits: []api.Hit{}, More: found.omittedCount}
 	for _, h := range found.values {
-		next := api.Hit{Ref: refOf(h.key), Hostname: h.hostname, Match: matchNames[h.match]}
+		next := api.Hit{Ref: refOf(h.key), Hostname: h.hostname, Match: matchQualityNames[h.match]}
 		if route, ok := state.RouteStatus(h.key); ok {
 			for _, g := range gatewaysOf(h.key, route) {
 				next.Gateways = append(next.Gateways, namespacedName(g))

@@ -36,7 +36,8 @@ func (s *Survey) examineAuthServers(owner record.Key) {
 }
 
 // authServerUses returns the distinct policies and filters that call the given authorization servers, and the objects
-// that they protect. Gateways come first, and routes last. The caller holds s.examineMu.
+// that those policies and filters protect. Both lists are ordered by protected object: Gateways, then ListenerSets,
+// then routes. The caller holds s.examineMu.
 func (s *Survey) authServerUses(backends ...record.Key) (uses []problems.AuthServer, owners []record.Key) {
 	for _, k := range backends {
 		owners = slices.AppendSeq(owners, maps.Keys(s.authServerUsers[k]))
@@ -76,19 +77,19 @@ func (s *Survey) gatewaysServing(objects []record.Key) []record.Key {
 func (s *Survey) authServerFailure(servers []problems.AuthServer) *api.Finding {
 	for _, server := range servers {
 		s.examineIfChanged(server.Backend)
-		if _, empty := s.emptyRecords[server.Backend]; empty {
+		if _, empty := s.emptyBackendRecords[server.Backend]; empty {
 			return server.NoEndpointsFinding(0)
 		}
 	}
 	return nil
 }
 
-// policyFailures returns, for each AccessPolicy that denies all requests despite healthy conditions, the reason. The
-// caller holds s.examineMu.
+// policyFailures returns a finding for each AccessPolicy that denies all requests although its conditions look healthy.
+// The caller holds s.examineMu.
 func (s *Survey) policyFailures() map[api.Ref]*api.Finding {
 	out := map[api.Ref]*api.Finding{}
 	for k := range s.authServerUsers {
-		if _, empty := s.emptyRecords[k]; !empty {
+		if _, empty := s.emptyBackendRecords[k]; !empty {
 			continue
 		}
 		uses, _ := s.authServerUses(k)
@@ -96,7 +97,7 @@ func (s *Survey) policyFailures() map[api.Ref]*api.Finding {
 			out[server.UsedBy] = server.NoEndpointsFinding(0)
 		}
 	}
-	for _, t := range s.failingRules() {
+	for _, t := range s.ruleFindingsPerSubject() {
 		out[t.Subject] = &t.Finding
 	}
 	return out

@@ -36,8 +36,8 @@ type backendRef struct {
 
 func (r backendRef) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
 
-// specFromCompiled reconstructs the spec of a rule whose record lacks it. The result has only the paths and the
-// backends.
+// specFromCompiled reconstructs the spec of a rule from its compiled form, for routes whose stored record has no spec.
+// The result has only the paths and the backends.
 func specFromCompiled(rule record.Rule) (out ruleSpec) {
 	for _, m := range rule.Matches {
 		out.Matches = append(out.Matches, matchSpec{Path: valueMatch{Type: "Path", Value: cmp.Or(m.Sort.Path, "/")}})

@@ -1,9 +1,10 @@
-// Package survey computes the diagnostics that the console shows: the current findings, the objects that serve a
-// hostname, and the path from a Gateway or a route to its pods. Every result has a bounded size.
+// Package survey computes the diagnostics that the console shows: the current findings (errors and warnings about
+// objects), the objects that serve a hostname, and the path from a Gateway or a route to its pods. Every result has a
+// bounded size.
 //
 // Each replica keeps the findings about the objects that it serves, and recomputes only the findings that a change
-// affects. Results that are derived from all findings are cached until a finding changes. The overview therefore costs
-// the same with a thousand routes as with a hundred thousand, and needs no leader.
+// affects. Results that are derived from all findings are cached until a finding changes. The console's overview
+// therefore costs the same with a thousand routes as with a hundred thousand, and needs no leader.
 package survey
 
 import (
@@ -33,46 +34,48 @@ type Source struct {
 	View func(context.Context, api.Query) (api.View, error)
 	// Record returns a record from the store, or nil if it does not exist.
 	Record func(record.Key) (*store.Record, error)
-	// RequiredIndex returns the index that a fleet must have ACKed for all changes up to index to be live.
+	// RequiredIndex returns the index that the proxies of a fleet must have ACKed in order to have every change up to
+	// the given index that affects them.
 	RequiredIndex func(fleet string, index uint64) uint64
 	// Decrypt decrypts a Secret.
 	Decrypt func(sealed, additional []byte) ([]byte, error)
 	// Leads reports whether this replica leads, and Writes whether it writes to any member cluster.
-	Leads, Writes func() bool
-	// Cluster returns the source that receives the Kubernetes events for a member cluster. It returns nil if another
-	// replica sends them.
-	Cluster func(name string) member.Source
-	Log     *slog.Logger
+	Leads, WritesAnyCluster func() bool
+	// WrittenCluster returns the connection through which this replica sends Kubernetes events to a member cluster. It
+	// returns nil if another replica sends that cluster's events.
+	WrittenCluster func(name string) member.Source
+	Log            *slog.Logger
 }
 
 // Survey maintains the findings of one replica. Source must be set before any method but Observe is called.
 type Survey struct {
 	Source
 
-	mu      sync.Mutex // guards changed, and is held only briefly: Observe is on the path of every change
-	changed map[record.Key]struct{}
+	mu             sync.Mutex // guards the next field; held only briefly, since Observe runs for every change
+	unexaminedKeys map[record.Key]struct{}
 
-	examineMu      sync.Mutex // guards the fields below
-	state          *assemble.State
-	statusFindings map[record.Key]*finding
-	emptyRecords   map[record.Key]struct{}          // backends without a ready endpoint
-	nonessential   map[record.Key]nonessentialEntry // by route; only for routes with a failing backend
-	listenerOwners map[record.Key]listenerOwner
-	flaggedOwners  map[record.Key][]api.Finding   // findings that no condition shows; nil until computed
-	invalidOwners  map[record.Key]struct{}        // Gateways whose conditions show an error
-	routeHosts     map[record.Key][]problems.Host // by route
-	hosts          hostCounts                     // the hosts of all routes
-	omittedHosts   hostCounts                     // the hosts that no certificate covers
-	nextCertChange time.Time                      // when a certificate finding next changes; zero if never
-	lastCertChange time.Time                      // when a certificate finding last changed
-	revision       uint64                         // counts changes of findings that no condition shows
-	caughtUp       bool                           // a leader or edge view has once seen an empty backlog
+	examineMu               sync.Mutex // guards the fields below
+	state                   *assemble.State
+	statusFindings          map[record.Key]*finding
+	emptyBackendRecords     map[record.Key]struct{}          // backends without a ready endpoint
+	nonessentialByRoute     map[record.Key]nonessentialEntry // by route; only for routes with a failing backend
+	listenerOwners          map[record.Key]listenerOwner
+	findingsByListenerOwner map[record.Key][]api.Finding   // findings that no condition shows; nil until computed
+	invalidGatewayKeys      map[record.Key]struct{}        // Gateways whose conditions show an error
+	routeHosts              map[record.Key][]problems.Host // by route
+	hosts                   hostCounts                     // the hosts of all routes
+	hostsWithoutCert        hostCounts                     // the hosts that no certificate covers
+	nextCertChange          time.Time                      // when a certificate finding next changes; zero if never
+	lastCertChange          time.Time                      // when a certificate finding last changed
+	revision                uint64                         // counts changes of findings that no condition shows
+	// a view on the leader or a ready edge has found no unexamined record
+	initialBacklogExamined bool
 
 	statusRevision uint64 // counts the changes of statusFindings
-	examinedCount  uint64 // counts the examined routes, Gateways and ListenerSets, and the rebuilt states
+	examinedCount  uint64 // grows with each examined route, Gateway or ListenerSet, and each new state
 
-	backends   emptyBackends
-	collectors map[record.Key]api.Ref // the tracing collector of each Gateway
+	backends          emptyBackends
+	tracingCollectors map[record.Key]api.Ref // the tracing collector of each Gateway
 
 	// These fields cache results that are derived from the findings.
 	ranking          *ranking // from the last overview; nil before the first
@@ -81,7 +84,8 @@ type Survey struct {
 	viewFailures     memo[bool, findingPage] // keyed by whether the view is for an edge replica
 	counts           singleMemo[map[metricLabels]int]
 	policyFailureMap singleMemo[map[api.Ref]*api.Finding]
-	// The next two memos are slow to compute. They are used without examineMu, since a memo has its own lock.
+	// The values of the next two memos are slow to compute, so they are computed without holding examineMu. Each memo
+	// has its own lock.
 	outlines   memo[record.Key, graphOutline] // by Gateway
 	searchHits memo[string, topN[searchHit]]  // by the text of a search
 
@@ -99,31 +103,32 @@ func (s *Survey) Observe(d assemble.Delta) {
 func (s *Survey) markChanged(keys []record.Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.changed == nil {
-		s.changed = map[record.Key]struct{}{}
+	if s.unexaminedKeys == nil {
+		s.unexaminedKeys = map[record.Key]struct{}{}
 	}
 	for _, k := range keys {
-		s.changed[k] = struct{}{}
+		s.unexaminedKeys[k] = struct{}{}
 	}
 }
 
-// batchSize is the number of records that are examined at once. A batch takes a few milliseconds.
-const batchSize = 1000
+// examineBatchSize is the number of records that are examined at once. A batch takes a few milliseconds.
+const examineBatchSize = 1000
 
-// takeBatch removes a batch of keys from s.changed. It returns the batch and the number of keys that remain.
+// takeBatch removes up to examineBatchSize keys from the set of unexamined records. It returns them, and the number of
+// keys that remain.
 func (s *Survey) takeBatch() (keys []record.Key, left int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for k := range s.changed {
-		if len(keys) == batchSize {
+	for k := range s.unexaminedKeys {
+		if len(keys) == examineBatchSize {
 			break
 		}
 		keys = append(keys, k)
-		delete(s.changed, k)
+		delete(s.unexaminedKeys, k)
 	}
-	left = len(s.changed)
+	left = len(s.unexaminedKeys)
 	if left == 0 {
-		s.changed = nil // Maps never shrink, so drop this one.
+		s.unexaminedKeys = nil // Maps never shrink, so drop this one.
 	}
 	return keys, left
 }
@@ -152,10 +157,11 @@ func (s *Survey) examineBatch() (left int) {
 }
 
 // updateFindings updates the findings for the current time and the examined records. It returns a version that changes
-// whenever a finding does. The caller holds s.examineMu, and must read now after its last call of examine.
+// whenever a finding does. The caller holds s.examineMu, and must pass a time that it obtained after its last call of
+// examine.
 func (s *Survey) updateFindings(now time.Time) (version uint64) {
-	s.recheckExpiry(now)
-	s.updateBackends()
+	s.recheckCertificateValidity(now)
+	s.recomputeStaleBackendFindings()
 	return s.revision + s.statusRevision
 }
 
@@ -171,15 +177,15 @@ func (s *Survey) findSafely(k record.Key, find func() *finding) (t *finding) {
 
 // topN collects the n smallest of many values.
 type topN[T any] struct {
-	n       int
-	compare func(a, b T) int
-	values  []T // sorted
-	more    int // the number of values that did not fit
+	n            int
+	compare      func(a, b T) int
+	values       []T // sorted
+	omittedCount int // the number of values that did not fit
 }
 
 func (f *topN[T]) add(v T) {
 	if len(f.values) == f.n {
-		f.more++
+		f.omittedCount++
 		if f.compare(v, f.values[f.n-1]) >= 0 {
 			return
 		}
@@ -197,11 +203,11 @@ func truncateList[T any](all []T, n int) (some []T, more int) {
 
 // truncateText limits the length of a text that contains user input.
 func truncateText(text string) string {
-	const longest = 600
-	if len(text) <= longest {
+	const maxTextBytes = 600
+	if len(text) <= maxTextBytes {
 		return text
 	}
-	return strings.ToValidUTF8(text[:longest], "") + "…"
+	return strings.ToValidUTF8(text[:maxTextBytes], "") + "…"
 }
 
 func refOf(k record.Key) api.Ref {

@@ -36,9 +36,9 @@ func newWorld(t testing.TB) *world {
 	w := &world{t: t, contents: map[record.Key]record.Content{}, earlier: map[record.Key]record.Content{},
 		served: assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Source = Source{State: func() *assemble.State { return w.served }, View: w.view,
-		Leads:   func() bool { return true },
-		Writes:  func() bool { return false },
-		Decrypt: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
+		Leads:            func() bool { return true },
+		WritesAnyCluster: func() bool { return false },
+		Decrypt:          func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Record: func(k record.Key) (*store.Record, error) {
 			return &store.Record{Cur: w.contents[k], Prev: new(w.earlier[k])}, nil
 		},
@@ -154,7 +154,7 @@ func TestOneClusterDoesNotHideAnother(t *testing.T) {
 	w.put("quiet", route("only", "", toNothing))
 	w.put("fine", web)
 	var many []string
-	for i := range 2 * batchSize {
+	for i := range 2 * examineBatchSize {
 		many = append(many, route(fmt.Sprint("route-", i), fmt.Sprintf("h%d.example", i),
 			fmt.Sprintf("backendRefs: [{name: nothing-%d, port: 80}]", i)))
 	}
@@ -169,7 +169,7 @@ func TestOneClusterDoesNotHideAnother(t *testing.T) {
 	}
 	g, _ := w.Graph(t.Context(), api.GraphQuery{Cluster: "loud", Kind: "Gateway", Namespace: "default", Name: "gw"})
 	found, _ := w.Search(t.Context(), api.SearchQuery{Text: "*.example"})
-	if len(g.Routes) != maxRoutes || g.MoreRoutes != len(many)-maxRoutes || len(found.Hits) != maxHits {
+	if len(g.Routes) != maxGraphRoutes || g.MoreRoutes != len(many)-maxGraphRoutes || len(found.Hits) != maxSearchHits {
 		t.Errorf("graph: %d routes and %d more; search: %d hits", len(g.Routes), g.MoreRoutes, len(found.Hits))
 	}
 }

@@ -23,7 +23,7 @@ import (
 // A finding is an api.Finding together with the objects that it affects. It is never modified.
 type finding struct {
 	api.Finding
-	key      record.Key   // the record of the subject; zero if it has none
+	key      record.Key   // the record of the object that the finding is about; zero if there is none
 	index    uint64       // the index at which the subject last changed; 0 if unknown
 	gateways []record.Key // the affected Gateways
 }
@@ -32,8 +32,8 @@ func (t *finding) rootCauseInput() rootcause.Finding {
 	return rootcause.Finding{Subject: rootcause.Object(t.Subject), Reason: t.Reason, Code: t.Code, Cause: t.Cause}
 }
 
-// groupByCause drops each finding that is only a consequence of another finding, and mentions it in the message of the
-// root cause.
+// groupByCause drops each finding that is only a consequence of another finding. The message of the remaining finding,
+// the root cause, mentions the dropped ones.
 func groupByCause(all []*finding) []*finding {
 	return rootcause.Fold(all, (*finding).rootCauseInput, func(cause *finding, others []*finding, text string) *finding {
 		out := *cause
@@ -54,22 +54,22 @@ func (s *Survey) examine() (left int) {
 	keys, left := s.takeBatch()
 	state := s.State() // Read the state after takeBatch, so that it includes every change that marked these records.
 	if s.state == nil {
-		s.statusFindings, s.emptyRecords = map[record.Key]*finding{}, map[record.Key]struct{}{}
-		s.nonessential, s.ruleFailures = map[record.Key]nonessentialEntry{}, map[record.Key]*finding{}
+		s.statusFindings, s.emptyBackendRecords = map[record.Key]*finding{}, map[record.Key]struct{}{}
+		s.nonessentialByRoute, s.ruleFailures = map[record.Key]nonessentialEntry{}, map[record.Key]*finding{}
 		s.authServers, s.authServerUsers = map[record.Key][]problems.AuthServer{}, map[record.Key]map[record.Key]struct{}{}
-		s.routeHosts, s.hosts, s.omittedHosts = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
-		s.listenerOwners, s.flaggedOwners, s.invalidOwners = map[record.Key]listenerOwner{}, map[record.Key][]api.Finding{},
+		s.routeHosts, s.hosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
+		s.listenerOwners, s.findingsByListenerOwner, s.invalidGatewayKeys = map[record.Key]listenerOwner{}, map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}
-		s.backends, s.collectors = newEmptyBackends(), map[record.Key]api.Ref{}
+		s.backends, s.tracingCollectors = newEmptyBackends(), map[record.Key]api.Ref{}
 	}
-	if state != s.state { // A rebuilt state reports no deletions, so reexamine every known record.
-		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.statusFindings)), maps.Keys(s.emptyRecords))
+	if state != s.state { // A rebuilt state does not report which records are gone, so reexamine all known ones.
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.statusFindings)), maps.Keys(s.emptyBackendRecords))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listenerOwners)), maps.Keys(s.routeHosts))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.ruleFailures)), maps.Keys(s.authServers))
-		keys = slices.AppendSeq(keys, maps.Keys(s.collectors))
+		keys = slices.AppendSeq(keys, maps.Keys(s.tracingCollectors))
 		s.state = state
 		s.examinedCount++
-		clear(s.backends.byRoute) // All empty backends are among the keys.
+		clear(s.backends.byRoute) // Examining the keys rebuilds this index, since they include all empty backends.
 	}
 	for _, k := range keys {
 		s.examineOne(k)
@@ -83,19 +83,19 @@ func (s *Survey) examineOne(k record.Key) {
 		s.examinedCount++
 	}
 	before, panicked := s.statusFindings[k], true
-	_, wasEmpty := s.emptyRecords[k]
+	_, wasEmpty := s.emptyBackendRecords[k]
 	delete(s.statusFindings, k)
-	delete(s.emptyRecords, k)
-	delete(s.nonessential, k)
+	delete(s.emptyBackendRecords, k)
+	delete(s.nonessentialByRoute, k)
 	t := s.findSafely(k, func() *finding {
 		if k.Kind == record.KindBackend && explain.LacksEndpoints(s.state, k) {
-			s.emptyRecords[k] = struct{}{}
+			s.emptyBackendRecords[k] = struct{}{}
 		}
 		s.examineListeners(k)
 		s.examineHosts(k)
 		s.examineRules(k)
 		s.examineAuthServers(k)
-		s.examineCollector(k)
+		s.examineTracingCollector(k)
 		s.invalidateBackendsOf(k)
 		found := statusFinding(s.state, k)
 		panicked = false
@@ -107,7 +107,7 @@ func (s *Survey) examineOne(k record.Key) {
 	if !reflect.DeepEqual(before, t) {
 		s.statusRevision++
 	}
-	_, empty := s.emptyRecords[k]
+	_, empty := s.emptyBackendRecords[k]
 	if empty || wasEmpty {
 		s.backends.setEmpty(k, empty)
 	}
@@ -123,8 +123,8 @@ func (s *Survey) examineOne(k record.Key) {
 // called examine.
 func (s *Survey) examineIfChanged(k record.Key) {
 	s.mu.Lock()
-	_, changed := s.changed[k]
-	delete(s.changed, k)
+	_, changed := s.unexaminedKeys[k]
+	delete(s.unexaminedKeys, k)
 	s.mu.Unlock()
 	if !changed {
 		return
@@ -136,8 +136,9 @@ func (s *Survey) examineIfChanged(k record.Key) {
 	s.examineOne(k)
 }
 
-// currentFindings returns the findings about all objects, in no particular order. The caller must not modify them. The
-// version changes whenever a finding, a route, a Gateway or a ListenerSet changes.
+// currentFindings returns the findings about all objects, in no particular order. The caller must not modify them. It
+// also returns a version for use with a memo, which changes whenever a finding, a route, a Gateway or a ListenerSet
+// changes.
 func (s *Survey) currentFindings() (all []*finding, version uint64) {
 	s.examineMu.Lock()
 	defer s.examineMu.Unlock()
@@ -155,8 +156,8 @@ func (s *Survey) allFindings(version uint64, now time.Time) []*finding {
 	})
 }
 
-// statusFinding returns the worst problem in the status of a record's object, or nil. It skips Gateways, whose findings
-// come from the view.
+// statusFinding returns the worst problem in the status of a record's object, or nil. It returns nil for Gateways,
+// whose findings are taken from the api.View instead.
 func statusFinding(state *assemble.State, k record.Key) *finding {
 	switch k.Kind {
 	case record.KindRoute:
@@ -172,8 +173,9 @@ func statusFinding(state *assemble.State, k record.Key) *finding {
 	return nil
 }
 
-// worstFinding returns the worst finding among the parts of an object, each of which has its own conditions, or nil. An
-// error in one part outranks another part that fails closed because of a policy.
+// worstFinding returns the worst finding in the conditions of an object, or nil. Each element of parts holds the
+// conditions of one parent or listener. An error that only says that a policy denies all requests ranks below any other
+// error.
 func worstFinding(k record.Key, parts ...[]api.Condition) (t *finding) {
 	rank := func(t *finding) int {
 		switch {
@@ -187,15 +189,15 @@ func worstFinding(k record.Key, parts ...[]api.Condition) (t *finding) {
 		return 3
 	}
 	for _, conditions := range parts {
-		if next := firstError(k, conditions); rank(next) > rank(t) {
+		if next := firstErrorOrWarning(k, conditions); rank(next) > rank(t) {
 			t = next
 		}
 	}
 	return t
 }
 
-// firstError returns the first error in conditions, or else the first warning. It returns nil if there is neither.
-func firstError(k record.Key, conditions []api.Condition) (warning *finding) {
+// firstErrorOrWarning returns the first error in conditions, or else the first warning. It returns nil if there is neither.
+func firstErrorOrWarning(k record.Key, conditions []api.Condition) (warning *finding) {
 	for i, c := range conditions {
 		if !c.Bad() {
 			continue
@@ -211,8 +213,8 @@ func firstError(k record.Key, conditions []api.Condition) (warning *finding) {
 	return warning
 }
 
-// assumeConverged reports every fleet as converged, and is used when objects are examined. Lagging proxies get a
-// finding of their own instead of a finding on each of their routes.
+// assumeConverged reports that the proxies of every fleet have ACKed all changes. Routes are examined under this
+// assumption, so that lagging proxies cause one finding about the proxies instead of a finding about each route.
 func assumeConverged(string) status.Convergence { return statusview.FullyConverged }
 
 func routeStatusFinding(state *assemble.State, k record.Key) *finding {
@@ -318,7 +320,7 @@ func (s *Survey) routeFinding(k record.Key) *api.Finding {
 	status, _ := s.state.RouteStatus(k)
 	bindings, now := s.state.Bindings(k), time.Now()
 	for _, p := range status.Parents {
-		if _, f := s.inspectParent(k, status.Hostnames, p, bindings, now); f != nil {
+		if _, f := s.hostnamesAndFailureAtParent(k, status.Hostnames, p, bindings, now); f != nil {
 			return f
 		}
 	}

@@ -77,7 +77,7 @@ func TestTheRightsAreHeldWheneverAClassIs(t *testing.T) {
 				}
 				class.held.Store(false)
 			}
-			time.Sleep(settleTime + 2*checkInterval)
+			time.Sleep(maxFinalizerCacheDelay + 2*deletionCheckInterval)
 			if rights.held.Load() {
 				t.Errorf("seed %d: the rights stay held without a class", seed)
 			}

@@ -21,24 +21,26 @@ import (
 )
 
 const (
-	checkInterval = 5 * time.Second // how often the leader checks whether the installation is being deleted
-	// settleTime is how long it can take until a finalizer that is added to a GatewayClass appears in this replica's
-	// cache: one request timeout for the write, and another for the watch.
-	settleTime = 2 * kubeclient.RequestTimeout
-	// releaseTimeout limits the removal of all finalizers. lastAttemptTimeout limits a final attempt to remove the
+	deletionCheckInterval = 5 * time.Second // how often the leader checks whether the installation is being deleted
+	// maxFinalizerCacheDelay is the longest delay between deciding to add a finalizer to a GatewayClass and seeing it
+	// in this replica's cache: one request timeout for the write, and another for the watch.
+	maxFinalizerCacheDelay = 2 * kubeclient.RequestTimeout
+	// finalizerRemovalTimeout limits the removal of all finalizers. lastAttemptTimeout limits a final attempt to remove the
 	// installation's own finalizers. Both fit within the pod's grace period, and within the minute for which the token
 	// of a deleted service account is still accepted.
-	releaseTimeout     = 30 * time.Second
-	lastAttemptTimeout = 10 * time.Second
-	// retireTimeout limits how long a replica waits to leave the group after a scale-down. The pod's grace period is
+	finalizerRemovalTimeout = 30 * time.Second
+	lastAttemptTimeout      = 10 * time.Second
+	// leaveGroupTimeout limits how long a replica waits to leave the group after a scale-down. The pod's grace period is
 	// longer.
-	retireTimeout = 30 * time.Second
-	// retireCheckTimeout limits the check for a scale-down, which keeps the proxies of every stopping replica waiting.
-	retireCheckTimeout = 3 * time.Second
+	leaveGroupTimeout = 30 * time.Second
+	// scaleDownCheckTimeout limits the check for a scale-down. It is short because every stopping replica makes this
+	// check, and its proxies wait meanwhile.
+	scaleDownCheckTimeout = 3 * time.Second
 )
 
 // Installation is the set of Kubernetes objects that a replica was installed with. installation.Lifecycle implements
-// it.
+// it, and documents the methods. A result named stays is true unless the installation is being deleted, and holding is
+// true if a GatewayClass has Fleetgate's finalizer.
 type Installation interface {
 	Stays(ctx context.Context) (bool, error)
 	Prepare(ctx context.Context) (stays bool, err error)
@@ -58,18 +60,20 @@ type Cluster interface {
 // a Pod, and does nothing.
 type Watcher struct {
 	Installation Installation // nil if this replica is not responsible for removing finalizers
-	// RemoteVoter is set for a voter outside the home cluster. Such a voter adds no finalizer, because it cannot tell
-	// when the installation is deleted. A replica in the home cluster adds the finalizer when it becomes the leader.
+	// RemoteVoter is set for a Raft voter outside the home cluster, where Fleetgate is installed. Such a voter adds no
+	// finalizer to GatewayClasses, because it cannot tell when the installation is deleted. They get the finalizer when
+	// a replica in the home cluster becomes the leader.
 	RemoteVoter bool
 	Pod         string
 	Controllers []string
 	Clusters    func() []Cluster
 	Log         *slog.Logger
 
-	// mu keeps MayHold from running between the decision to release the installation and the release.
+	// mu keeps MayHold from allowing a new finalizer on a GatewayClass after syncFinalizers has found none, but before
+	// it has removed the installation's finalizers.
 	mu sync.Mutex
-	// Until unsettledUntil, a GatewayClass may have a finalizer that Clusters does not show yet.
-	unsettledUntil time.Time
+	// Until this time, a GatewayClass may have a finalizer that Clusters does not show yet.
+	cacheMayLagUntil time.Time
 }
 
 // MayHold reports whether a finalizer may be added to a GatewayClass.
@@ -79,20 +83,20 @@ func (w *Watcher) MayHold(ctx context.Context) (bool, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.unsettledUntil = time.Now().Add(settleTime)
+	w.cacheMayLagUntil = time.Now().Add(maxFinalizerCacheDelay)
 	return w.Installation.Keep(ctx, true)
 }
 
-// Lead maintains the finalizers of the installation, and removes all finalizers once it is being deleted. It runs while
-// this replica leads.
+// Lead keeps the finalizers on the installation's objects up to date. Once the installation is being deleted, Lead
+// removes all of Fleetgate's finalizers. It runs while this replica leads.
 func (w *Watcher) Lead(ctx context.Context) {
 	if w.Installation == nil {
 		return
 	}
 	w.mu.Lock()
-	w.unsettledUntil = time.Now().Add(settleTime) // The previous leader may just have added a finalizer.
+	w.cacheMayLagUntil = time.Now().Add(maxFinalizerCacheDelay) // The previous leader may just have added a finalizer.
 	w.mu.Unlock()
-	tick := time.NewTicker(checkInterval)
+	tick := time.NewTicker(deletionCheckInterval)
 	defer tick.Stop()
 	for {
 		if err := w.reconcile(ctx); err != nil && ctx.Err() == nil {
@@ -114,13 +118,13 @@ func (w *Watcher) reconcile(ctx context.Context) error {
 	return w.removeFinalizers(ctx)
 }
 
-// syncFinalizers puts finalizers on the installation if any GatewayClass has a finalizer. It removes them once it is
-// certain that no GatewayClass has one.
+// syncFinalizers puts finalizers on the installation's objects if any GatewayClass has Fleetgate's finalizer. It
+// removes them once it is certain that no GatewayClass has it.
 func (w *Watcher) syncFinalizers(ctx context.Context) (stays bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clusters := w.Clusters()
-	unknown := time.Now().Before(w.unsettledUntil) ||
+	unknown := time.Now().Before(w.cacheMayLagUntil) ||
 		slices.ContainsFunc(clusters, func(c Cluster) bool { return !c.HasListed() })
 	holding := slices.ContainsFunc(clusters, func(c Cluster) bool { return c.Holding(w.Controllers) })
 	if unknown && !holding {
@@ -129,8 +133,8 @@ func (w *Watcher) syncFinalizers(ctx context.Context) (stays bool, err error) {
 	return w.Installation.Keep(ctx, holding)
 }
 
-// removeFinalizers removes the finalizer from every GatewayClass, and then from the objects that grant the permission
-// to do so.
+// removeFinalizers removes Fleetgate's finalizer from every GatewayClass. Only then does it remove the finalizers from
+// the installation's objects, because those objects grant the permission to change GatewayClasses.
 func (w *Watcher) removeFinalizers(ctx context.Context) error {
 	var errs []error
 	for _, c := range w.Clusters() {
@@ -153,9 +157,9 @@ func (w *Watcher) Retire(leaveGroup func(context.Context) error) {
 	if w.Installation == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), retireTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), leaveGroupTimeout)
 	defer cancel()
-	brief, done := context.WithTimeout(ctx, retireCheckTimeout)
+	brief, done := context.WithTimeout(ctx, scaleDownCheckTimeout)
 	defer done()
 	if stays, err := w.Installation.Stays(brief); err != nil || !stays || !w.ScaledAway(w.Pod) {
 		return
@@ -173,19 +177,20 @@ const leftoversHint = "fleetgate --context NAME check lists what remains in a cl
 // stop at once, and each skips the work that another has already done. Call it after this replica has left the group,
 // so that no finalizer is added again.
 //
-// Nothing retries after the last replica has stopped, and the deletion of a namespace makes an API server slow. So
-// Leave gives up early only if the installation is not being deleted, or if the API server is down or has revoked the
-// replica's permissions.
+// Leave keeps retrying until its timeout, because no one tries again after the last replica has stopped, and an API
+// server is slow while it deletes a namespace. It gives up early only if the installation is not being deleted, or if
+// the API server is down or has revoked the replica's permissions.
 func (w *Watcher) Leave() {
 	if w.Installation == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), finalizerRemovalTimeout)
 	defer cancel()
 	deleted := false
 	for again := true; again; again = loop.Pause(ctx, time.Second/2) {
 		stays, err := w.Installation.Stays(ctx)
-		revoked := apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) // Another replica has finished.
+		// Another replica finished, and the permissions are gone.
+		revoked := apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err)
 		if stays || revoked || !deleted && utilnet.IsConnectionRefused(err) {
 			return
 		}

@@ -23,7 +23,7 @@ type headerPredicate func(names []string) bool
 
 func listsNoHeaders(names []string) bool { return len(names) == 0 }
 
-func listsControlHeader(names []string) bool { return translate.CheckCopiedHeaders(names) != nil }
+func listsForbiddenHeader(names []string) bool { return translate.CheckCopiedHeaders(names) != nil }
 
 // matchesObject reports whether an object has an ExternalAuth filter that satisfies the predicate.
 func (test headerPredicate) matchesObject(_ recordSource, _ record.Key, value any) bool {
@@ -31,19 +31,20 @@ func (test headerPredicate) matchesObject(_ recordSource, _ record.Key, value an
 	if !ok {
 		return slices.ContainsFunc(record.AsGateway(value).Listeners, test.matchesListener)
 	}
-	if r.Spec != nil { // Prefer the spec, which also has the filters whose server is currently missing.
+	// Prefer the spec: the compiled rules omit a filter whose authorization server does not exist at the moment.
+	if r.Spec != nil {
 		return test.matchesSpec(r.Spec)
 	}
 	return slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
 		return slices.ContainsFunc(rule.Matches, func(m record.Match) bool {
-			return test.matchesConfig(m.Bytes, &routev3.Route{})
+			return test.matchesEnvoyConfig(m.Bytes, &routev3.Route{})
 		})
 	})
 }
 
 func (test headerPredicate) matchesListener(l record.Listener) bool {
 	return l.Filters != nil && slices.ContainsFunc(l.Filters.Run, func(f record.Filter) bool {
-		return test.matchesConfig(f.Config, &anypb.Any{})
+		return test.matchesEnvoyConfig(f.Config, &anypb.Any{})
 	})
 }
 
@@ -66,9 +67,9 @@ func (test headerPredicate) matchesSpec(text []byte) bool {
 	})
 }
 
-// matchesConfig is like matchesObject, for a marshalled Envoy message. In the message, each listed header is an exact
-// matcher. A filter that lists no headers has a regular expression instead.
-func (test headerPredicate) matchesConfig(config []byte, into proto.Message) (found bool) {
+// matchesEnvoyConfig is like matchesObject, for a marshalled Envoy message. There, each entry of allowedResponseHeaders
+// has become an exact matcher, and an empty list has become a regular expression.
+func (test headerPredicate) matchesEnvoyConfig(config []byte, into proto.Message) (found bool) {
 	if !bytes.Contains(config, []byte("ext_authz")) || proto.Unmarshal(config, into) != nil {
 		return false
 	}

@@ -6,13 +6,14 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// exceedsBudgets reports whether a route exceeds its namespace's budget for the cost per request or per Gateway.
+// exceedsBudgets reports whether a route exceeds one of its namespace's budgets: for the regular expression scans per
+// request, or for the copies of AccessPolicies on a Gateway.
 func exceedsBudgets(all recordSource, k record.Key, _ any) bool {
 	return all.assembled.ExceedsBudgets(k)
 }
 
-// exceedsScanLimit reports whether an object is, or has, an AccessPolicy whose matches need more than record.MaxScans
-// scans per request.
+// exceedsScanLimit reports whether an object is, or has, an AccessPolicy that could scan a request's path or headers
+// more than record.MaxScans times.
 func exceedsScanLimit(_ recordSource, _ record.Key, value any) bool {
 	policies := record.PoliciesIn(value)
 	if p, ok := value.(*record.Policy); ok && p.Global != nil {

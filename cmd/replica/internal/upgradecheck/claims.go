@@ -9,15 +9,17 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// byPrediction returns a change.affects function for a rule change in package assemble. It applies affects to that
-// package's prediction for the object.
+// byPrediction returns a function for change.affects, for a behaviour change in package assemble. That function asks
+// package assemble to predict what the upgrade changes for an object, and tests the prediction with the given
+// predicate.
 func byPrediction(affects func(assemble.Foreseen) bool) func(recordSource, record.Key, any) bool {
 	return func(all recordSource, k record.Key, _ any) bool {
 		return k.Kind != record.KindPolicy && affects(all.assembled.Foresee(k))
 	}
 }
 
-// targetsMissingSection reports whether an AccessPolicy targets a section that the route or ListenerSet does not have.
+// targetsMissingSection reports whether an AccessPolicy targets an existing route or ListenerSet with a sectionName
+// that matches none of its rules or listeners.
 func targetsMissingSection(all recordSource, k record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	return ok && p.Object.Kind == record.AccessPolicy && slices.ContainsFunc(p.Targets, func(t record.Target) bool {

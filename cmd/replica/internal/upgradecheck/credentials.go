@@ -7,8 +7,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hasUnusableCredential reports whether an AccessPolicy with passwords or API keys fails closed because of a Secret. At
-// older format levels, records do not say whether one entry or the whole Secret is unusable, so it reports both cases.
+// hasUnusableCredential reports whether an AccessPolicy with passwords or API keys fails closed because of a Secret. It
+// returns true whether one entry or the whole Secret is unusable, because records of older format levels do not
+// distinguish the two cases.
 func hasUnusableCredential(_ recordSource, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	unusable := func(q record.Problem) bool { return q.Reason == "InvalidDataRef" }
@@ -16,7 +17,8 @@ func hasUnusableCredential(_ recordSource, _ record.Key, value any) bool {
 		return false
 	}
 	var spec struct{ Authentication struct{ Basic, APIKey any } }
-	if json.Unmarshal(p.Spec, &spec) != nil { // The record does not keep its spec.
+	// This record was stored without its spec, so assume that the policy is affected.
+	if json.Unmarshal(p.Spec, &spec) != nil {
 		return true
 	}
 	return spec.Authentication.Basic != nil || spec.Authentication.APIKey != nil

@@ -13,12 +13,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// maxObjects limits how many objects are listed for one change. Further objects are only counted.
-const maxObjects = 1000
+// maxListedObjects limits how many objects are listed for one change. Further objects are only counted.
+const maxListedObjects = 1000
 
-// cacheFactor multiplies the duration of a search to give the time for which its result is cached. Searches therefore
-// use at most a tenth of a core.
-const cacheFactor = 9
+// cacheLifetimeFactor determines how long the result of a search is cached: this many times as long as the search took.
+// Searches therefore use at most a tenth of a core.
+const cacheLifetimeFactor = 9
 
 // Store is the part of *store.Store that a Finder uses.
 type Store interface {
@@ -36,34 +36,35 @@ type recordSource struct {
 // A Finder searches a replica's records for the objects that the changes in changeTable affect. Its zero value is ready
 // for use.
 type Finder struct {
-	mu      sync.Mutex
-	cached  []api.ComingChange
-	level   int       // the group's format level when cached was computed
-	expires time.Time // when cached becomes stale
+	mu          sync.Mutex
+	cached      []api.ComingChange
+	cachedLevel int       // the group's format level when cached was computed
+	expires     time.Time // when cached becomes stale
 }
 
-// Find returns the changes above the group's format level that affect at least one object. A search continues if its
-// request is cancelled, so that a client that timed out gets the result on its next try.
+// Find returns the behaviour changes that take effect above the group's current format level and affect at least one
+// object. It takes no context: the search finishes and is cached even if the client times out, so the client gets the
+// result on its next try.
 func (f *Finder) Find(db Store, assembled *assemble.State) ([]api.ComingChange, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	start, level := time.Now(), db.Level()
-	if level == f.level && start.Before(f.expires) {
+	if level == f.cachedLevel && start.Before(f.expires) {
 		return f.cached, nil
 	}
-	found, err := search(recordSource{db, assembled}, slices.DeleteFunc(slices.Clone(changeTable), func(c change) bool {
+	found, err := findAffectedObjects(recordSource{db, assembled}, slices.DeleteFunc(slices.Clone(changeTable), func(c behaviourChange) bool {
 		return c.level <= level
 	}))
 	if err != nil {
 		return nil, fmt.Errorf("searching for the objects that the upgrade affects: %w", err)
 	}
-	f.cached, f.level, f.expires = found, level, time.Now().Add(cacheFactor*time.Since(start))
+	f.cached, f.cachedLevel, f.expires = found, level, time.Now().Add(cacheLifetimeFactor*time.Since(start))
 	return found, nil
 }
 
-// search returns the objects that each change in rows affects. It reads each record once, in a separate transaction, so
-// that it never delays applying the Raft log.
-func search(all recordSource, rows []change) ([]api.ComingChange, error) {
+// findAffectedObjects returns the objects that each of the given changes affects. It reads each record in a transaction
+// of its own, because one long transaction could keep the store from applying the Raft log.
+func findAffectedObjects(all recordSource, rows []behaviourChange) ([]api.ComingChange, error) {
 	found := make([]api.ComingChange, len(rows))
 	if len(rows) == 0 {
 		return found, nil
@@ -71,7 +72,7 @@ func search(all recordSource, rows []change) ([]api.ComingChange, error) {
 	keys := all.assembled.Keys(record.KindGateway, record.KindListenerSet, record.KindRoute, record.KindPolicy)
 	slices.SortFunc(keys, record.Key.Compare)
 	for _, k := range keys {
-		versions, err := all.versions(k)
+		versions, err := all.decodeVersions(k)
 		if err != nil {
 			return nil, err
 		}
@@ -85,10 +86,10 @@ func search(all recordSource, rows []change) ([]api.ComingChange, error) {
 }
 
 // addAffected returns c with the object k added.
-func addAffected(c api.ComingChange, row change, k record.Key) api.ComingChange {
+func addAffected(c api.ComingChange, row behaviourChange, k record.Key) api.ComingChange {
 	c.Level, c.What = row.level, row.description
 	c.Total++
-	if len(c.Objects) < maxObjects {
+	if len(c.Objects) < maxListedObjects {
 		kind, namespace, name := translate.ObjectOf(k)
 		c.Objects = append(c.Objects, api.AffectedObject{Cluster: k.Cluster, Kind: kind, Namespace: namespace,
 			Name: name})
@@ -96,9 +97,9 @@ func addAffected(c api.ComingChange, row change, k record.Key) api.ComingChange 
 	return c
 }
 
-// versions decodes a record's newest content and any earlier content that is being served. The newest content comes
+// decodeVersions decodes a record's newest content and any earlier content that is being served. The newest content comes
 // first.
-func (s recordSource) versions(k record.Key) (values []any, _ error) {
+func (s recordSource) decodeVersions(k record.Key) (values []any, _ error) {
 	r, err := s.Get(k)
 	if r == nil {
 		return nil, err

@@ -6,9 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// servesLastGoodWithPolicy reports whether an object with an AccessPolicy is served in its last good version. That
-// version is not recompiled, so after the upgrade package assemble cannot verify that it has the same checks as the
-// newest version.
+// servesLastGoodWithPolicy reports whether an object has an AccessPolicy, and its last good version is served instead
+// of its newest version. The upgrade recompiles only the newest version. Afterwards, package assemble cannot verify
+// that both versions have the same access checks, and may deny all requests.
 func servesLastGoodWithPolicy(all recordSource, k record.Key, value any) bool {
 	if !slices.ContainsFunc(record.PoliciesIn(value), record.Attached.Enforces) {
 		return false

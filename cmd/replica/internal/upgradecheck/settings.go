@@ -10,9 +10,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// hasSetting returns a change.affects function that selects the objects on which a TrafficPolicy enables the given
+// enablesTrafficSetting returns a change.affects function that selects the objects on which a TrafficPolicy enables the given
 // field.
-func hasSetting(field string) func(recordSource, record.Key, any) bool {
+func enablesTrafficSetting(field string) func(recordSource, record.Key, any) bool {
 	return func(_ recordSource, _ record.Key, value any) bool {
 		return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
@@ -22,9 +22,9 @@ func hasSetting(field string) func(recordSource, record.Key, any) bool {
 	}
 }
 
-// hasL7CheckOnL4Route reports whether an object is a TLSRoute or TCPRoute with a backend that has an HTTP or gRPC
+// hasL7HealthCheckOnL4Route reports whether an object is a TLSRoute or TCPRoute with a backend that has an HTTP or gRPC
 // health check.
-func hasL7CheckOnL4Route(all recordSource, _ record.Key, value any) bool {
+func hasL7HealthCheckOnL4Route(all recordSource, _ record.Key, value any) bool {
 	r, ok := value.(*record.Route)
 	if !ok || len(r.Rules) == 0 || r.Object.Kind == "UDPRoute" {
 		return false
@@ -39,28 +39,29 @@ func hasL7CheckOnL4Route(all recordSource, _ record.Key, value any) bool {
 			return false
 		}
 		// Ignore the error: a record that cannot be read is not served either.
-		versions, _ := all.versions(*share.Backend)
+		versions, _ := all.decodeVersions(*share.Backend)
 		return len(versions) > 0 && slices.ContainsFunc(record.PoliciesIn(versions[0]), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, asks)
 		})
 	})
 }
 
-// hasLimitedField returns a change.affects function that selects the routes on which another setting currently limits
-// the given field.
+// hasLimitedField returns a change.affects function that selects the routes on which the given field does not have its
+// full effect at the current format level, because of another setting of the route.
 func hasLimitedField(field string) func(recordSource, record.Key, any) bool {
 	return func(all recordSource, k record.Key, _ any) bool { return all.assembled.Limits(k, field) }
 }
 
-// mayIgnoreUpgrades reports whether an object is a Gateway that may serve HTTP, and has no policy that allows an HTTP
-// upgrade on all its listeners.
-func mayIgnoreUpgrades(all recordSource, k record.Key, value any) bool {
+// mayIgnoreHTTPUpgrades reports whether an object is a Gateway that may serve HTTP, and has no Gateway-wide policy that
+// enables "upgrades". From format.IgnoredUpgrades on, such a Gateway ignores some Upgrade headers instead of answering
+// 403.
+func mayIgnoreHTTPUpgrades(all recordSource, k record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	if !ok {
 		return false
 	}
 	ofAll := slices.DeleteFunc(slices.Clone(g.Policies), func(a record.Attached) bool { return a.Section != "" })
-	return !hasSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll}) && mayServeHTTP(all, k, value)
+	return !enablesTrafficSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll}) && mayServeHTTP(all, k, value)
 }
 
 // mayServeHTTP reports whether an object is a Gateway that has an HTTP or HTTPS listener, or allows ListenerSets.

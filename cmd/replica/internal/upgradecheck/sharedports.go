@@ -6,8 +6,11 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// exceedsRanges reports whether a route has more address ranges on a shared port than its namespace may have.
-func exceedsRanges(all recordSource, k record.Key, _ any) bool { return all.assembled.ExceedsRanges(k) }
+// exceedsAddressRangeLimit reports whether a route exceeds the limit on the IP address ranges that its namespace may
+// use on one port of another namespace's Gateway.
+func exceedsAddressRangeLimit(all recordSource, k record.Key, _ any) bool {
+	return all.assembled.ExceedsRanges(k)
+}
 
 // disablesHTTP3 reports whether a ListenerSet has a TLS listener on a Gateway that enables HTTP/3. Before the upgrade,
 // that listener turns HTTP/3 off for its port.

@@ -10,31 +10,31 @@ import (
 )
 
 // A change describes a change in behaviour that takes effect at a format level.
-type change struct {
+type behaviourChange struct {
 	level       int    // the format level from which the change applies
 	description string // what changes and how to prepare, in whole sentences
-	// affects reports whether the change affects a record's object. value is a *record.Route, *record.Gateway,
-	// *record.ListenerSet or *record.Policy. It is called for every record of these types, so it should usually be
-	// cheap.
+	// affects reports whether this behaviour change affects an object. value is the object's decoded record: a
+	// *record.Route, *record.Gateway, *record.ListenerSet or *record.Policy. The function is called for every record of
+	// these types, so it should usually be cheap.
 	affects func(all recordSource, k record.Key, value any) bool
 }
 
 // changeTable lists the changes in the order of their levels.
-var changeTable = []change{
+var changeTable = []behaviourChange{
 	{format.NamedAuthHeaders, "An ExternalAuth filter of the protocol HTTP whose allowedResponseHeaders is empty " +
 		"copies no header of the server's answer any more. If a client sends a header of such a name, such as " +
 		"X-User, its own value then reaches the backend. List the headers that the backend relies on in " +
 		"http.allowedResponseHeaders first.", headerPredicate(listsNoHeaders).matchesObject},
 	{format.NamedAuthHeaders, "An ExternalAuth filter that copies Authority, Proxy-Authenticate or " +
 		"Proxy-Authorization is refused, and its requests get 500. Remove these names from the filter first.",
-		headerPredicate(listsControlHeader).matchesObject},
+		headerPredicate(listsForbiddenHeader).matchesObject},
 	{format.Servers, "A TrafficPolicy's hash by Address, or by a cookie with a lifetime, no longer applies to " +
 		"servers of forward authentication, where it never told clients apart. If such a server keeps sessions in " +
 		"memory, give it a hash by its own cookie first.",
 		func(all recordSource, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
 	{format.SharedPorts, "The address lists of a namespace's TLSRoutes may count as 10,000 ranges on one port of " +
 		"another namespace's Gateway, and the routes beyond that deny all connections. An allowed range counts as " +
-		"its prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsRanges},
+		"its prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsAddressRangeLimit},
 	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
 		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", disablesHTTP3},
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
@@ -57,32 +57,32 @@ var changeTable = []change{
 		"denying all requests, remove these users first. A policy whose whole Secret or other data is unusable is " +
 		"listed too, and keeps denying all requests.", hasUnusableCredential},
 	{format.AccessRules, "The claim aud of a token must equal one of jwt.audiences, also in its scheme and its final " +
-		"slash. List the value that the tokens have first." + extraSlotNote, hasJWTField("audiences")},
+		"slash. List the value that the tokens have first." + extraFilterSlotNote, hasJWTField("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +
-		"was rounded. Let the issuer send such claims as strings first." + extraSlotNote, hasJWTField("claimHeaders")},
+		"was rounded. Let the issuer send such claims as strings first." + extraFilterSlotNote, hasJWTField("claimHeaders")},
 	{format.AccessRules, "In the header Authorization, jwt also takes the prefix of a token in lower case, in upper " +
 		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
 		"needs to be prepared.", readsAuthScheme},
 	{format.CarefulCompression, "Responses with a digest or without a content type are no longer compressed, and " +
 		"Zstd takes only responses that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the " +
-		"other responses first.", hasSetting("compression")},
+		"other responses first.", enablesTrafficSetting("compression")},
 	{format.AskingAgain, "An authorization server that does not answer is asked again, up to twice. Nothing needs to " +
 		"be prepared, unless it counts each auth check.", usesAuthServer},
 	{format.JoinedLines, "If an authorization server sends a header in several lines, the backend gets all values, " +
 		"joined by commas, and not only the last. Check that the backend expects them first.", usesAuthServer},
 	{format.SparingLogins, "A response gets no error page if authentication adds a cookie to it, or if it has " +
 		"several lines of WWW-Authenticate. A page keeps Location. Nothing needs to be " +
-		"prepared.", hasSetting("errorPages")},
+		"prepared.", enablesTrafficSetting("errorPages")},
 	{format.SplittingByKey, "The weights of a rule divide the keys of ConsistentHash, and no longer its requests. " +
 		"With few keys, the shares of the backends then differ from their weights. Nothing needs to be prepared.",
 		hasLimitedField(record.FieldLoadBalancing)},
 	{format.ChecksOverTLS, "Health checks of the types HTTP and GRPC use TLS if a route passes TLS through to the " +
-		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.", hasL7CheckOnL4Route},
+		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.", hasL7HealthCheckOnL4Route},
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
 		"the allowed origins can read the answer. Remove the filter first if they must not.", hasLimitedField("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
 		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end.",
-		mayIgnoreUpgrades},
+		mayIgnoreHTTPUpgrades},
 	{format.Overflowing, "If fewer than half of the pods of an imported Service are ready in the Gateway's cluster, " +
 		"other clusters take a part of its requests, and not only once none is ready. Check that the Envoys can " +
 		"reach the pods of these clusters first.", importsService},
@@ -107,7 +107,7 @@ var changeTable = []change{
 		"credentials from the query, and the authorization code of an OIDC login. The connections of a Gateway that " +
 		"logs or traces then drain once. Choose a time at which WebSockets may end.", mayLogOrTrace},
 	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no " +
-		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAuth},
+		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", mixesSessionAndHeaderAuth},
 	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +
 		"request more than 256 scans, or where its namespace has too many copies of AccessPolicies on another's " +
 		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsBudgets},

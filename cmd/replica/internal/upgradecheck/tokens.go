@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const extraSlotNote = " With keys.url, the policy may take one more of a rule's 4 filter slots: if the rule has none " +
+const extraFilterSlotNote = " With keys.url, the policy may take one more of a rule's 4 filter slots: if the rule has none " +
 	"left, move a policy to the Gateway first."
 
 // hasJWTField returns a change.affects function that selects the objects whose AccessPolicies set the given field of
@@ -39,9 +39,9 @@ func readsAuthScheme(_ recordSource, _ record.Key, value any) bool {
 	})
 }
 
-// mixesSessionAuth reports whether an object has an AccessPolicy that combines OIDC or forward auth with basic auth or
-// JWT.
-func mixesSessionAuth(_ recordSource, _ record.Key, value any) bool {
+// mixesSessionAndHeaderAuth reports whether an object has an AccessPolicy that combines a session-based method (OIDC or
+// forward auth) with a header-based method (basic auth or JWT).
+func mixesSessionAndHeaderAuth(_ recordSource, _ record.Key, value any) bool {
 	return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 		has := func(field string) bool {
 			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == field })

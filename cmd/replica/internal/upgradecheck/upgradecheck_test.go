@@ -143,11 +143,11 @@ func TestHashesThatForwardServersLoseAreNamed(t *testing.T) {
 
 func TestManyObjectsAreCounted(t *testing.T) {
 	var manifests strings.Builder
-	for i := range maxObjects + 1 {
+	for i := range maxListedObjects + 1 {
 		manifests.WriteString(route(fmt.Sprint("r", i), "filters: "+auth("protocol: HTTP, http: {}")))
 	}
 	c := compiled(t, format.NamedAuthHeaders-1, true, manifests.String(), "a").find(t, "allowedResponseHeaders")
-	if c.Total != maxObjects+1 || len(c.Objects) != maxObjects {
+	if c.Total != maxListedObjects+1 || len(c.Objects) != maxListedObjects {
 		t.Errorf("%d objects are counted, and %d named", c.Total, len(c.Objects))
 	}
 }

@@ -22,8 +22,9 @@ func (b *Builder) routeKeys(q api.Query) (out []record.Key) {
 	return out
 }
 
-// attachedKeys is like routeKeys, for ListenerSets and policies.
-func (b *Builder) attachedKeys(q api.Query) (out []record.Key) {
+// listenerSetAndPolicyKeys returns the keys of the ListenerSets and policies that a query may select. The objects need
+// not exist.
+func (b *Builder) listenerSetAndPolicyKeys(q api.Query) (out []record.Key) {
 	switch {
 	case q.Only != api.AllObjects && q.Only != api.ListenerSets && q.Only != api.Policies:
 		return nil

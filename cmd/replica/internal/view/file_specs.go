@@ -20,11 +20,11 @@ type specHashCache struct {
 }
 
 type fileHashes struct {
-	// stableInfo is the file's metadata at the last read. It is nil if the file was read so soon after a change that a
-	// further change could have the same modification time.
-	stableInfo os.FileInfo
-	sum        [sha256.Size]byte
-	byKind     map[string]map[member.Ref]string // contains only the kinds that were requested
+	// stableInfo is the file's metadata at the last read. It is nil if that read came so soon after a write that a
+	// second write could leave the modification time unchanged; the file must then be read again.
+	stableInfo  os.FileInfo
+	contentHash [sha256.Size]byte
+	byKind      map[string]map[member.Ref]string // contains only the kinds that were requested
 }
 
 const (
@@ -50,7 +50,7 @@ func (f *specHashCache) lookup(position string, ref member.Ref) string {
 	return f.files[name].byKind[ref.Kind][ref]
 }
 
-// refresh brings the hashes of one kind up to date.
+// refresh brings the spec hashes of the objects of one kind up to date with the named file.
 func (s *fileHashes) refresh(name, kind string) error {
 	now := time.Now()
 	info, err := os.Stat(name)
@@ -65,8 +65,8 @@ func (s *fileHashes) refresh(name, kind string) error {
 	if now.Sub(info.ModTime()) > modTimeResolution {
 		s.stableInfo = info
 	}
-	if sum := sha256.Sum256(content); sum != s.sum {
-		s.sum, s.byKind = sum, map[string]map[member.Ref]string{}
+	if sum := sha256.Sum256(content); sum != s.contentHash {
+		s.contentHash, s.byKind = sum, map[string]map[member.Ref]string{}
 	}
 	if s.byKind[kind] == nil {
 		objects, _ := directory.Decode(map[string][]byte{name: content}, kind)

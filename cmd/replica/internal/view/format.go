@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// viewFormat returns the format level, and lists the replicas and proxies of a view that do not support the target
-// level. Only the leader knows all replicas and proxies.
+// viewFormat returns the group's current data format level and the target level of an upgrade. It also lists the view's
+// replicas and proxies that do not support the target level. Only the leader knows all replicas and proxies.
 func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now time.Time) *api.Format {
 	f := &api.Format{Level: b.Store.Level(), Target: format.Newest}
 	for _, beat := range beats {
@@ -36,8 +36,8 @@ func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now t
 	return f
 }
 
-// laggingEdges returns the edge replicas that do not support the target level. During an upgrade, it also includes the
-// clusters whose edge replicas are connected to no replica.
+// laggingEdges returns the edge replicas that do not support the target format level. During an upgrade, it also adds
+// an entry for each cluster that has edge replicas of which none is connected, since their level is unknown.
 func laggingEdges(clusters []store.Cluster, known map[string]shard.Report, f api.Format) (out []api.Laggard) {
 	fed := map[string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(known)) {
@@ -58,7 +58,7 @@ func laggingEdges(clusters []store.Cluster, known map[string]shard.Report, f api
 	return out
 }
 
-// laggingProxies returns the fleets with connected proxies that do not support a level.
+// laggingProxies returns the fleets that have a connected proxy whose format level is below target.
 func laggingProxies(proxies []xds.Report, target int) (out []api.Laggard) {
 	lowest := map[string]int{}
 	for _, p := range proxies {

@@ -23,7 +23,7 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	v := api.View{APIVersion: api.Version, Kind: "View", ClusterID: b.Store.ClusterID(), Index: index, StateHash: hash,
 		Replicas: []api.Replica{}, Gateways: []api.Gateway{}, ListenerSets: []api.ListenerSet{}, Routes: []api.Route{},
 		Policies: []api.Policy{}, Shards: []api.Shard{}}
-	v.Proxies = slices.DeleteFunc(withoutReplaced(b.Statuses.Acks.All(), b.Store.Fleet), func(p xds.Report) bool {
+	v.Proxies = slices.DeleteFunc(withoutReplacedProxies(b.Statuses.Acks.All(), b.Store.Fleet), func(p xds.Report) bool {
 		return !p.Connected && b.Pipeline.Due(p.Fleet, math.MaxUint64) == 0 // The proxy's Gateway is gone too.
 	})
 	v.Leader = b.Membership.LeaderID()
@@ -58,7 +58,7 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		}
 		v.Replicas = append(v.Replicas, out)
 	}
-	b.addLag(&v)
+	b.markLaggingProxies(&v)
 	v.Format = b.viewFormat(v, beats, now)
 	var loads map[uint64]float64
 	if own != nil {
@@ -73,11 +73,12 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	return v
 }
 
-// withoutReplaced removes the disconnected proxies that a provisioned fleet no longer lists, because a rollout replaced
+// withoutReplacedProxies removes the disconnected proxies that a provisioned fleet no longer lists, because a rollout replaced
 // their pods.
-func withoutReplaced(proxies []xds.Report, fleet func(name string) (store.Fleet, bool)) []xds.Report {
+func withoutReplacedProxies(proxies []xds.Report, fleet func(name string) (store.Fleet, bool)) []xds.Report {
 	return slices.DeleteFunc(proxies, func(p xds.Report) bool {
-		if p.Connected || p.Crashes.Since(time.Now().Add(-time.Minute)) > 0 { // A fleet does not list a crashing pod.
+		// Keep a crashing proxy: it is unlisted, but not replaced.
+		if p.Connected || p.Crashes.Since(time.Now().Add(-time.Minute)) > 0 {
 			return false
 		}
 		state, ok := fleet(p.Fleet)
@@ -99,7 +100,7 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 			continue
 		}
 		at := b.Registry.ConfigOf(entry)
-		c.Configured, c.MissingOn = true, nil // A replica that lacks the cluster is about to open it.
+		c.Configured, c.MissingOn = true, nil // Replicas that lack a registered cluster open it soon.
 		c.Registration = &api.Registration{Server: entry.Server, UID: entry.UID, Origin: entry.Origin, XDS: at.XDS,
 			Certificates: at.Certificates, Scope: entry.Scope, Created: time.Unix(entry.Created, 0).UTC(),
 			Issued: admin.UnixTime(entry.Issued), Expires: admin.UnixTime(entry.Expires), Paused: entry.Paused,
@@ -121,7 +122,8 @@ func (b *Builder) addNamespaces(clusters []api.MemberCluster) {
 	}
 }
 
-// viewKnowledge describes how complete this replica's view is, by listing the replicas whose reports are missing.
+// viewKnowledge describes which replica built a view and how complete the view is: it lists the replicas whose reports
+// are missing.
 func (b *Builder) viewKnowledge(replicas []api.Replica, known map[string]shard.Report, now time.Time) api.Knowledge {
 	k := api.Knowledge{Replica: b.Pod, Time: now.UTC().Truncate(time.Second)}
 	if g := b.Membership.Group(); g != nil {

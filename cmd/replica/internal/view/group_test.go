@@ -38,7 +38,7 @@ func TestReplacedProxiesAreNotMissed(t *testing.T) {
 		"c/ns/ours":   {Provisioned: true, Proxies: []string{"new", "lost"}},
 		"c/ns/theirs": {},
 	}
-	got := withoutReplaced([]xds.Report{
+	got := withoutReplacedProxies([]xds.Report{
 		{Fleet: "c/ns/ours", Proxy: "old"}, {Fleet: "c/ns/ours", Proxy: "lost"},
 		{Fleet: "c/ns/ours", Proxy: "starting", Connected: true}, {Fleet: "c/ns/theirs", Proxy: "old"},
 	}, func(name string) (store.Fleet, bool) { f, ok := fleets[name]; return f, ok })

@@ -11,9 +11,10 @@ import (
 // maxAckDelay is how long a proxy may take to acknowledge a change before it counts as lagging.
 const maxAckDelay = 10 * time.Second
 
-// addLag marks the proxies of a view that lag although their own reports look healthy. A proxy may have everything that
-// its replica has sent, so only the leader can tell that changes are missing.
-func (b *Builder) addLag(v *api.View) {
+// markLaggingProxies marks the proxies of a view that lack changes although their own reports look healthy. If a
+// replica is behind, its proxies have ACKed everything that it sent, so only the leader can tell that they lack
+// changes.
+func (b *Builder) markLaggingProxies(v *api.View) {
 	unhealthy := map[string]string{} // the problem of each unhealthy replica, by pod
 	for _, m := range v.Replicas {
 		if m.Trouble != "" && v.Leader != "" {

@@ -21,8 +21,8 @@ type partBuilder struct {
 	page  *admin.Page
 }
 
-// list returns the objects that a query selects.
-func (b statusView) list(q api.Query) viewPart {
+// listObjects returns the objects that a query selects.
+func (b statusView) listObjects(q api.Query) viewPart {
 	l := &partBuilder{statusView: b, query: q, page: admin.NewPage(q)}
 	for k := range l.page.Keys(b.Pipeline.Gateways) {
 		if !l.selects(api.Gateways, k) {
@@ -33,7 +33,7 @@ func (b statusView) list(q api.Query) viewPart {
 		}
 	}
 	l.addRoutes()
-	l.addAttached()
+	l.addListenerSetsAndPolicies()
 	l.addExports()
 	l.More = l.page.Continue() != ""
 	if q.Fresh {
@@ -42,12 +42,13 @@ func (b statusView) list(q api.Query) viewPart {
 	return l.viewPart
 }
 
-// add appends the entry for the key that l.page returned last, and fills in the object's state in its member cluster.
+// add appends an entry to the part, and fills in the object's state in its member cluster. The entry must be for the
+// key that l.page yielded last, since its position in the page is taken from there.
 func (l *partBuilder) add(e objectEntry) {
 	if l.query.Limit > 0 {
 		e.At = new(l.page.Last())
 	}
-	if ref, state := e.object(); state != nil {
+	if ref, state := e.refAndMemberState(); state != nil {
 		*state = l.memberState(ref.Cluster, ref.Kind, ref.Namespace, ref.Name, l.query.Specs)
 		if l.query.Selector != "" {
 			e.Labels = l.objectLabels(ref)
@@ -65,14 +66,14 @@ func (l *partBuilder) addRoutes() {
 	if l.cacheKey == "" {
 		cache = &admin.RouteViews{}
 	}
-	basis := func() string { return fmt.Sprint(l.Pipeline.LastRebuild(), l.cacheKey, l.detached) }
+	basis := func() string { return fmt.Sprint(l.Pipeline.LastRebuild(), l.cacheKey, l.divergedClusters) }
 	view := func(k record.Key) (api.Route, bool) {
 		if !l.hasCluster(k.Cluster) {
 			return api.Route{}, false
 		}
 		return l.viewRoute(k)
 	}
-	switch counts := l.countRoutes || l.cacheKey != ""; {
+	switch counts := l.countUncachedRoutes || l.cacheKey != ""; {
 	case counts && q == api.Query{OmitLive: true}:
 		var others []api.Route
 		l.LiveRoutes, others = cache.Read(basis(), l.Pipeline.Routes, view)
@@ -96,7 +97,7 @@ func (l *partBuilder) addRoute(k record.Key) {
 	case !ok:
 	case omitted && (l.query.Limit == 0 || len(rt.Parents) == 0):
 		l.LiveRoutes += len(rt.Parents)
-	case omitted: // The route may lie beyond the end of the merged page, so mergeParts counts it.
+	case omitted: // Only mergeParts knows whether the route falls on this page, so it does the counting.
 		l.add(objectEntry{Cluster: k.Cluster, LiveParents: len(rt.Parents)})
 	default:
 		if l.query.Name != "" {
@@ -127,9 +128,9 @@ func (l *partBuilder) selects(kind api.Objects, k record.Key) bool {
 	return l.query.Selects(kind, k.Cluster, namespace, name) && l.hasCluster(k.Cluster)
 }
 
-// addAttached adds the ListenerSets and policies that the query selects.
-func (l *partBuilder) addAttached() {
-	for k := range l.page.Keys(func() []record.Key { return l.attachedKeys(l.query) }) {
+// addListenerSetsAndPolicies adds the ListenerSets and policies that the query selects.
+func (l *partBuilder) addListenerSetsAndPolicies() {
+	for k := range l.page.Keys(func() []record.Key { return l.listenerSetAndPolicyKeys(l.query) }) {
 		if l.selects(api.ListenerSets, k) {
 			if set, ok := l.viewListenerSet(k); ok {
 				l.add(objectEntry{Cluster: k.Cluster, ListenerSet: &set})
@@ -182,7 +183,7 @@ func (b *Builder) objectLabels(ref api.Ref) *map[string]string {
 	if err != nil {
 		return nil
 	}
-	labels := map[string]string{} // In JSON, a nil map would mean that the labels are unknown.
+	labels := map[string]string{} // Not nil: in JSON, null would mean that the labels are unknown.
 	maps.Copy(labels, o.GetLabels())
 	return &labels
 }

@@ -19,20 +19,22 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 )
 
-// Only the writer of a member cluster has both the cluster's objects and the ACKs of its proxies. So the leader merges
-// a view from parts: its own part, and one part from each other writer.
+// Each member cluster has one writer: the replica that writes its statuses. Only the writer has both the cluster's
+// objects and the ACKs of its proxies. So the leader merges a view from parts: its own part, and one part from each
+// other writer.
 
 // viewPartCall asks a writer for its part of a view.
 const viewPartCall call.Call[partRequest, viewPart] = "view-part"
 
-// catchUpTimeout is how long a writer may take to learn of its assignment and to serve the leader's index. Its sum with
-// the timeout in markUnreadChanges is less than admin.PartTimeout.
-const catchUpTimeout = time.Second
+// writerCatchUpTimeout is how long a writer that is asked for its part may wait to learn that the clusters are assigned
+// to it, and to reach the leader's served index. This timeout plus the one in markUnreadChanges must stay below
+// admin.PartTimeout.
+const writerCatchUpTimeout = time.Second
 
 type partRequest struct {
 	Query    api.Query
 	Clusters []string
-	Detached []string // see statusView
+	Detached []string // clusters whose objects may differ from the served versions
 	Index    uint64
 }
 
@@ -54,14 +56,14 @@ type objectEntry struct {
 	Route       *api.Route       `json:",omitempty"`
 	Policy      *api.Policy      `json:",omitempty"`
 	Export      *api.Export      `json:",omitempty"`
-	LiveParents int              `json:",omitempty"` // the number of parents of an omitted live route
+	LiveParents int              `json:",omitempty"` // set instead of Route for an omitted live route: its parent count
 	// Labels is nil if the labels are unknown, or if the query has no selector.
 	Labels *map[string]string `json:",omitempty"`
 }
 
-// object returns a reference to the entry's object, and a pointer to its member state. The pointer is nil for entries
-// that have no member state.
-func (e objectEntry) object() (api.Ref, *api.MemberState) {
+// refAndMemberState returns a reference to the entry's object, and a pointer to the field that describes the object in
+// its member cluster. The pointer is nil for a ServiceExport and for an omitted route.
+func (e objectEntry) refAndMemberState() (api.Ref, *api.MemberState) {
 	ref := func(kind, namespace, name string) api.Ref {
 		return api.Ref{Cluster: e.Cluster, Kind: kind, Namespace: namespace, Name: name}
 	}
@@ -124,7 +126,7 @@ func mergeParts(v *api.View, q api.Query, parts []viewPart) {
 			continue
 		}
 		if e.Labels != nil {
-			ref, _ := e.object()
+			ref, _ := e.refAndMemberState()
 			labels[ref] = *e.Labels
 		}
 		listed++
@@ -150,8 +152,8 @@ func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string
 	}
 	others := maps.Clone(writers)
 	maps.DeleteFunc(others, func(_, writer string) bool { return writer == v.Knowledge.Replica })
-	detached := detachedClusters(v)
-	own := statusView{Builder: b, detached: detached,
+	detached := findDivergedClusters(v)
+	own := statusView{Builder: b, divergedClusters: detached,
 		hasCluster: func(cluster string) bool { return others[cluster] == "" }}
 	if b.Statuses.Leading() {
 		own.cacheKey = fmt.Sprint("all but ", slices.Sorted(maps.Keys(others)))
@@ -163,7 +165,7 @@ func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string
 			answers = b.askWriters(q, slices.Sorted(maps.Keys(others)), detached)
 		})
 	})
-	parts := []viewPart{own.list(q)}
+	parts := []viewPart{own.listObjects(q)}
 	asking.Wait()
 	for _, answer := range answers {
 		if answer.Err != nil {
@@ -191,8 +193,8 @@ func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.A
 	})
 }
 
-// fallbackPart builds the part of a writer that has not answered from the leader's own knowledge. It marks the writer's
-// clusters as not being read, so that no client mistakes the part for current.
+// fallbackPart stands in for a writer that has not answered: it builds that writer's part of the view from the leader's
+// own data. It marks the writer's clusters as not being read, so that no client assumes that the part is up to date.
 func (b *Builder) fallbackPart(v *api.View, q api.Query, clusters []string, why error) viewPart {
 	for i, c := range v.Clusters {
 		if slices.Contains(clusters, c.Name) {
@@ -200,11 +202,11 @@ func (b *Builder) fallbackPart(v *api.View, q api.Query, clusters []string, why 
 				Reason: why.Error(), Since: v.Knowledge.Time})
 		}
 	}
-	b.Statuses.CountChange() // The next view may be complete.
-	return statusView{Builder: b, detached: clusters, hasCluster: containsFunc(clusters), countRoutes: true}.list(q)
+	b.Statuses.CountChange() // Change the revision, so that clients fetch the view again.
+	return statusView{Builder: b, divergedClusters: clusters, hasCluster: clusterSetPredicate(clusters), countUncachedRoutes: true}.listObjects(q)
 }
 
-func containsFunc(clusters []string) func(string) bool {
+func clusterSetPredicate(clusters []string) func(string) bool {
 	set := map[string]bool{}
 	for _, cluster := range clusters {
 		set[cluster] = true
@@ -216,7 +218,7 @@ func containsFunc(clusters []string) func(string) bool {
 func (b *Builder) Handle(m call.Mux) { viewPartCall.Handle(m, b.handlePartRequest) }
 
 func (b *Builder) handlePartRequest(ctx context.Context, q partRequest) (viewPart, error) {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, writerCatchUpTimeout)
 	defer cancel()
 	var ready, behind []string
 	for _, cluster := range q.Clusters {
@@ -226,9 +228,9 @@ func (b *Builder) handlePartRequest(ctx context.Context, q partRequest) (viewPar
 			behind = append(behind, cluster)
 		}
 	}
-	has := containsFunc(ready)
+	has := clusterSetPredicate(ready)
 	detached := slices.DeleteFunc(q.Detached, func(cluster string) bool { return !has(cluster) })
-	p := statusView{Builder: b, detached: detached, hasCluster: has, cacheKey: fmt.Sprint(ready)}.list(q.Query)
+	p := statusView{Builder: b, divergedClusters: detached, hasCluster: has, cacheKey: fmt.Sprint(ready)}.listObjects(q.Query)
 	p.Behind = behind
 	return p, nil
 }

@@ -19,8 +19,9 @@ func reportsRollback(p gatewayv1.RouteParentStatus) bool {
 	return c != nil && c.Reason == api.RolledBack
 }
 
-// withRollback puts a condition about the route's rollback first in each of its parents. The condition also mentions
-// any problem of the version that is served.
+// withRollback returns the route with a condition about its rollback at the front of each parent's conditions. That
+// condition also mentions any problem of the version that is served. A route that is not rolled back is returned
+// unchanged.
 func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 	if !s.RolledBack {
 		return route

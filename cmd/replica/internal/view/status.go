@@ -14,22 +14,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// statusView provides the statuses for one view. It normally shows the status that kubectl would print. That status can
-// differ from the served configuration if the object is gone, or if its cluster is paused, is not being read, or has
-// deletions held back. In these cases statusView composes the status as the status writer would.
+// statusView provides the statuses of objects for one view. It normally uses the status that is stored in the member
+// cluster, as kubectl would print it. The stored status may not describe the served configuration if the object is
+// gone, or if its cluster is paused, is not being read, or has deletions held back. In these cases statusView computes
+// the status as the status writer would.
 type statusView struct {
 	*Builder
-	detached   []string                  // the clusters whose objects may differ from the served versions
-	hasCluster func(cluster string) bool // reports whether a cluster belongs to this part of the view
-	// cacheKey identifies the clusters that hasCluster selects. It is empty if their routes must not be cached, because
-	// only their writer learns of all changes.
+	divergedClusters []string                  // the clusters whose objects may differ from the served versions
+	hasCluster       func(cluster string) bool // reports whether a cluster belongs to this part of the view
+	// cacheKey identifies the set of clusters that hasCluster selects, for the cache of routes. It is empty if the
+	// routes must not be cached, because this replica is not the clusters' writer and would miss changes to their
+	// statuses.
 	cacheKey string
-	// countRoutes means that routes are counted even though they are not cached.
-	countRoutes bool
+	// countUncachedRoutes means that routes are counted even though they are not cached.
+	countUncachedRoutes bool
 }
 
-// detachedClusters returns the value of statusView.detached for a view whose Clusters field is already set.
-func detachedClusters(v *api.View) (out []string) {
+// findDivergedClusters returns the clusters whose objects may differ from the served versions, because the cluster is
+// not being read or has deletions held back. v.Clusters must already be set.
+func findDivergedClusters(v *api.View) (out []string) {
 	for _, c := range v.Clusters {
 		if v.Unread(c) != "" || c.Held > 0 {
 			out = append(out, c.Name)
@@ -38,9 +41,9 @@ func detachedClusters(v *api.View) (out []string) {
 	return out
 }
 
-// canCompose reports whether this replica has all the inputs to compose the statuses of a cluster. Only the leader and
+// canComposeStatuses reports whether this replica has all the inputs to compose the statuses of a cluster. Only the leader and
 // the cluster's writer have the ACKs of all its proxies.
-func (b statusView) canCompose(cluster string) bool {
+func (b statusView) canComposeStatuses(cluster string) bool {
 	return (b.Statuses.Leading() || b.Statuses.Writes(cluster)) && b.Pipeline.IsComplete(cluster)
 }
 
@@ -58,7 +61,7 @@ func (b statusView) readStatus(cluster string, o record.Object, into any) (compo
 			b.Log.Debug("cannot read a status", "object", o, "err", err)
 		}
 	}
-	return (!found || slices.Contains(b.detached, cluster)) && b.canCompose(cluster)
+	return (!found || slices.Contains(b.divergedClusters, cluster)) && b.canComposeStatuses(cluster)
 }
 
 func (b statusView) isOurController(c gatewayv1.GatewayController) bool {
@@ -80,19 +83,21 @@ func (b statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 	return st
 }
 
-// policyStatus returns the status of a policy. It composes the status of a policy with a Programmed condition whenever
-// it can, because the written status may predate a change of the policy's targets or credentials.
+// policyStatus returns the status of a policy. For an AccessPolicy or a TrafficPolicy, it computes the status whenever
+// this replica can, because the stored Programmed condition may predate a change of the policy's targets or
+// credentials.
 func (b statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
 	if b.readStatus(k.Cluster, s.Object, &st) ||
-		record.HasTargets(s.Object.Kind) && b.canCompose(k.Cluster) {
+		record.HasTargets(s.Object.Kind) && b.canComposeStatuses(k.Cluster) {
 		s = b.Statuses.State.Complete(k, s)
 		return status.EnforcedPolicy(s, status.Enforcements(&b.Statuses.State, s), metav1.Time{}, st, b.isOurController)
 	}
 	return st
 }
 
-// routeStatus returns the status of a route. It always composes the status during and right after a rollback, because a
-// rollback does not change the object.
+// routeStatus returns the status of a route. A rollback does not change the route's Kubernetes object, so the stored
+// status cannot be trusted to match. routeStatus therefore computes the status while the route is rolled back, and
+// while the stored status still reports a rollback.
 func (b statusView) routeStatus(k record.Key, s assemble.RouteStatus) (st gatewayv1.RouteStatus) {
 	if !s.RolledBack && !b.readStatus(k.Cluster, s.Object, &st) && !slices.ContainsFunc(st.Parents, reportsRollback) {
 		return st

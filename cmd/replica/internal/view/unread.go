@@ -16,18 +16,19 @@ import (
 
 const unreadChangeMessage = "it has changed in its cluster, and the change has not been read yet"
 
-// markUnreadChanges marks the entries whose objects have changed in their clusters since the replica last read them. A
-// watch delivers a change only after kubectl has returned, and delivers nothing while its connection hangs.
+// markUnreadChanges marks the entries whose objects have changed in their clusters since the replica last read them. It
+// asks the clusters directly, because a watch may deliver a change only after kubectl has returned, and delivers
+// nothing while its connection hangs.
 func (b *Builder) markUnreadChanges(all []objectEntry) {
-	// The timeout is shorter than the time for which a follower waits for the leader's view.
+	// Finish before a follower that has forwarded the query to the leader stops waiting for the answer.
 	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond)
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, e := range all {
-		switch of, s := e.object(); {
+		switch of, s := e.refAndMemberState(); {
 		case s == nil || s.Newest == 0:
 		case b.Registry.IsPaused(of.Cluster) && s.Newest != e.generation():
-			// Nothing is compiled while the cluster is paused.
+			// The replica has seen the change, but compiles nothing while the cluster is paused.
 			s.Unread = unreadChangeMessage
 		default:
 			asking.Go(func() {
@@ -54,8 +55,8 @@ func (e objectEntry) generation() int64 {
 	return 0
 }
 
-// unreadReason returns why a cluster may have another version of an object than seen. It returns "" if the version is
-// the same.
+// unreadReason compares an object in its cluster with the version that the view shows (seen). It returns why the two
+// may differ, or "" if they are the same.
 func (b *Builder) unreadReason(ctx context.Context, cluster string, ref member.Ref, seen api.MemberState) string {
 	known := b.Membership.Session().Manager.Object(cluster, ref.Kind, ref.Namespace, ref.Name)
 	if known == nil || known.Generation != seen.Newest {

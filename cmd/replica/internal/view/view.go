@@ -40,15 +40,15 @@ type Builder struct {
 }
 
 // Compose returns a view with the objects that a query selects, and with this replica's knowledge of the group. On the
-// leader that knowledge is complete. The revision is an ETag of the content, excluding timestamps. If the revision
-// equals known, the view is nil.
+// leader that knowledge is complete. The revision is an ETag of the content, excluding timestamps. The parameter known
+// is the revision that the client already has; if it is still current, the view is nil.
 func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision string) {
 	beats, now := b.Membership.Heartbeats(), time.Now()
 	v := b.viewGroup(beats, now)
 	reported, writers := session.Reports(beats, now), b.Membership.Writers()
-	b.Survey.AddFailures(&v, q) // The revision covers failures, since a certificate can expire without any change.
+	b.Survey.AddFailures(&v, q) // Add failures first: a certificate can expire without any other change.
 	// Compute the revision before reading the objects, so that a concurrent change results in a new revision.
-	revision = b.revision(v, reported, writers)
+	revision = b.computeRevision(v, reported, writers)
 	if known != "" && revision == known && !q.Fresh {
 		return nil, revision
 	}
@@ -67,16 +67,16 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 	addWriters(&v, writers, reported)
 	b.addObjects(&v, q, writers)
 	b.Survey.Annotate(&v, q)
-	if q.Name != "" { // Read this after the objects, so that a fleet that has not ACKed a deletion is listed.
+	if q.Name != "" { // Read this last: if the named object is gone, fleets that still serve it must be listed.
 		v.Unconverged, v.Unheard = b.Statuses.State.Progress.Unconverged(q.Cluster)
 	}
 	v.FillRows()
 	return &v, revision
 }
 
-// revision returns a hash of everything that a view is made from. Objects and their statuses are represented by
+// computeRevision returns a hash of everything that a view is made from. Objects and their statuses are represented by
 // counters of their changes, so that no object has to be read.
-func (b *Builder) revision(v api.View, reported map[string]shard.Report, writers map[string]string) string {
+func (b *Builder) computeRevision(v api.View, reported map[string]shard.Report, writers map[string]string) string {
 	v.Replicas = slices.Clone(v.Replicas)
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}

@@ -9,9 +9,10 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// addWriters sets the writer of each cluster in a view. Clients use the leader's entry to tell whether a cluster is
-// being read, and released clients look nowhere else. Where the leader's entry would mislead them, addWriters replaces
-// it with the writer's state.
+// addWriters sets, for each cluster in a view, the replica that writes to it. Clients tell whether a cluster is being
+// read from the leader's entry in the cluster's Replicas, and clients of earlier releases look at nothing else. So if
+// the leader and the writer disagree on whether the cluster is being read, addWriters changes the leader's entry to
+// match the writer.
 func addWriters(v *api.View, writers map[string]string, live map[string]shard.Report) {
 	reads := func(r api.ClusterReplica) bool { return r.Synced && !r.Disconnected }
 	for i := range v.Clusters {

@@ -16,7 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// indexSyncInterval is how often a writer receives the indexes of its fleets while no proxy reports.
+// indexSyncInterval is how often the leader checks for newer served indexes to send to a writer, while no proxy report
+// triggers an update.
 const indexSyncInterval = time.Second
 
 // feed tracks the updates that the leader has sent to one replica, and the updates that are pending.
@@ -24,13 +25,13 @@ type feed struct {
 	wake group.Signal
 
 	// leaderTerm.updateMu guards these fields.
-	lastSent Position
-	assigned map[string]shard.Writer
-	proxies  *converge.Subscription // proxies is nil for the leader itself.
+	lastSent     Position
+	assigned     map[string]shard.Writer
+	proxyReports *converge.Subscription // nil in the feed that the leader has for itself
 
 	// leaderTerm.mu guards these fields.
-	changedStatuses map[record.Key]bool
-	verdicts        []dns.Verdict
+	changedStatuses    map[record.Key]bool
+	pendingDNSVerdicts []dns.Verdict
 }
 
 func (t *leaderTerm) feedOf(session string) *feed {
@@ -38,7 +39,7 @@ func (t *leaderTerm) feedOf(session string) *feed {
 	defer t.mu.Unlock()
 	replica := shard.ReplicaOf(session)
 	if t.feeds[replica] == nil {
-		t.feeds[replica] = &feed{lastSent: Position{Term: t.number}}
+		t.feeds[replica] = &feed{lastSent: Position{Term: t.raftTerm}}
 	}
 	return t.feeds[replica]
 }
@@ -72,8 +73,9 @@ func (t *leaderTerm) nextUpdate(ctx context.Context, q feedRequest) (*Update, er
 	}
 }
 
-// takeUpdate returns the next update of a feed, or nil if there is nothing to send. It also returns the results of
-// assignmentsFor.
+// takeUpdate returns the next update of a feed, or nil if there is nothing to send. If align is set, a higher served
+// index alone causes an update. takeUpdate also returns the clusters that are assigned to the writer, and a channel
+// that is closed when they may have changed.
 func (t *leaderTerm) takeUpdate(f *feed, q feedRequest,
 	align bool) (*Update, map[string]shard.Writer, <-chan struct{}) {
 	t.updateMu.Lock()
@@ -81,24 +83,24 @@ func (t *leaderTerm) takeUpdate(f *feed, q feedRequest,
 	named, renamed := t.assignmentsFor(q.Session)
 	u := &Update{Full: q.Has != f.lastSent || !maps.Equal(named, f.assigned)}
 	t.mu.Lock()
-	u.Review, u.Verdicts = slices.Collect(maps.Keys(f.changedStatuses)), f.verdicts
-	f.changedStatuses, f.verdicts = nil, nil
+	u.Review, u.Verdicts = slices.Collect(maps.Keys(f.changedStatuses)), f.pendingDNSVerdicts
+	f.changedStatuses, f.pendingDNSVerdicts = nil, nil
 	t.mu.Unlock()
 	if u.Full {
 		u.Named, f.assigned = named, named
 	}
 	if u.Full && q.Session != t.Session && t.ctx.Err() == nil {
 		clusters := slices.Collect(maps.Keys(named))
-		f.proxies.Close()
-		f.proxies = t.Subscribe(clusters, f.wake.Fire)
+		f.proxyReports.Close()
+		f.proxyReports = t.Subscribe(clusters, f.wake.Fire)
 		u.Verdicts = append(u.Verdicts, t.Verdicts(clusters)...)
 	}
-	u.Proxies = f.proxies.Take(align)
+	u.Proxies = f.proxyReports.Take(align)
 	if !u.Full && u.Proxies == nil && len(u.Review)+len(u.Verdicts) == 0 {
 		return nil, named, renamed
 	}
 	f.lastSent.Seq++
-	u.Position, u.Index = f.lastSent, t.Applied() // The index is read after the records, so that it covers them.
+	u.Position, u.Index = f.lastSent, t.Applied() // Read the index last, so that it covers all ACKs in u.Proxies.
 	return u, named, renamed
 }
 
@@ -109,12 +111,12 @@ func (t *leaderTerm) closeFeeds() {
 	t.updateMu.Lock()
 	defer t.updateMu.Unlock()
 	for _, f := range all {
-		f.proxies.Close()
+		f.proxyReports.Close()
 	}
 }
 
-// Forward passes status changes that only the leader can detect, and DNS verdicts, to the writers of the affected
-// clusters. It does not block, and does not retain either slice.
+// Forward tells the writers of the affected clusters about two things that only the leader knows: objects whose
+// statuses must be checked again, and DNS verdicts. It does not block, and does not retain either slice.
 func (l *Leader) Forward(objects []record.Key, verdicts []dns.Verdict) {
 	t := l.currentTerm()
 	if t == nil {
@@ -131,7 +133,7 @@ func (l *Leader) Forward(objects []record.Key, verdicts []dns.Verdict) {
 		}
 	}
 	for _, v := range verdicts {
-		add(v.Cluster(), func(f *feed) { f.verdicts = append(f.verdicts, v) })
+		add(v.Cluster(), func(f *feed) { f.pendingDNSVerdicts = append(f.pendingDNSVerdicts, v) })
 	}
 	for _, k := range objects {
 		add(k.Cluster, func(f *feed) {

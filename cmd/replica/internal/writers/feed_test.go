@@ -63,7 +63,7 @@ func TestAFormerWriterDoesNotSubscribeOverTheNewOne(t *testing.T) {
 	var asked atomic.Int32
 	var order []string
 	var second sync.WaitGroup
-	lead := &leaderTerm{ctx: t.Context(), number: 1, feeds: map[string]*feed{}}
+	lead := &leaderTerm{ctx: t.Context(), raftTerm: 1, feeds: map[string]*feed{}}
 	lead.LeaderConfig = LeaderConfig{Applied: func() uint64 { return 7 },
 		AwaitReports: func(context.Context) bool { return true },
 		Verdicts:     func([]string) []dns.Verdict { return nil },
@@ -87,7 +87,7 @@ func TestAFormerWriterDoesNotSubscribeOverTheNewOne(t *testing.T) {
 		t.Errorf("the writers subscribe in the order %v", order)
 	}
 	f := lead.feedOf("new@1")
-	f.verdicts = make([]dns.Verdict, 1)
+	f.pendingDNSVerdicts = make([]dns.Verdict, 1)
 	if u, _, _ := lead.takeUpdate(f, feedRequest{"new@1", f.lastSent}, false); u.Full || u.Index != 7 {
 		t.Errorf("the next update is %+v", u)
 	}

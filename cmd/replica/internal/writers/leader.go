@@ -41,20 +41,21 @@ type Leader struct {
 type leaderTerm struct {
 	LeaderConfig
 	ctx       context.Context
-	number    uint64
+	raftTerm  uint64
 	startTime time.Time
 
-	// updateMu makes writers subscribe in the order in which they were assigned, since the last subscription wins.
+	// updateMu serializes takeUpdate. Only the latest subscription to a cluster's proxy reports is served, so a former
+	// writer must not subscribe after its successor.
 	updateMu sync.Mutex
 
 	mu     sync.Mutex
-	grants map[string]grant // the last confirmed writer of each cluster
-	feeds  map[string]*feed // by replica
+	grants map[string]leaseGrant // the last confirmed writer of each cluster
+	feeds  map[string]*feed      // by replica
 }
 
-type grant struct {
-	writer shard.Writer
-	at     time.Time
+type leaseGrant struct {
+	writer      shard.Writer
+	confirmedAt time.Time
 }
 
 // Handle registers the handlers for the calls of writers.
@@ -68,10 +69,10 @@ func (l *Leader) Handle(m call.Mux) {
 	}))
 }
 
-// Lead handles the calls of writers until ctx is done. ctx must be done when the term ends. The writers must already be
-// assigned.
+// Lead handles the calls of writers for one Raft term, until ctx is done. The caller must cancel ctx when the term
+// ends, and must have assigned the writers already.
 func (l *Leader) Lead(ctx context.Context, number uint64, p LeaderConfig) {
-	t := &leaderTerm{LeaderConfig: p, ctx: ctx, number: number, startTime: time.Now(), grants: map[string]grant{},
+	t := &leaderTerm{LeaderConfig: p, ctx: ctx, raftTerm: number, startTime: time.Now(), grants: map[string]leaseGrant{},
 		feeds: map[string]*feed{}}
 	l.setTerm(t)
 	<-ctx.Done()
@@ -101,7 +102,7 @@ func inTerm[Q, A any](l *Leader,
 			select {
 			case <-begun:
 			case <-ctx.Done():
-			case <-time.After(leaseTime):
+			case <-time.After(leaseDuration):
 			}
 		}
 		t := l.currentTerm()
@@ -115,11 +116,11 @@ func inTerm[Q, A any](l *Leader,
 	}
 }
 
-// confirmWriter returns the clusters to which a session may write, once a majority has confirmed that this replica
-// leads. It withholds a cluster while another writer's lease may still be valid, including a lease from an earlier
-// leader.
+// confirmWriter returns the clusters to which the replica with the given session ID may write, once a majority has
+// confirmed that this replica leads. It leaves out a cluster while the previous writer's lease may still be valid,
+// including a lease from an earlier leader.
 func (t *leaderTerm) confirmWriter(ctx context.Context, session string) (map[string]shard.Writer, error) {
-	if err := confirmTerm(ctx, t.Group, t.number); err != nil {
+	if err := confirmTerm(ctx, t.Group, t.raftTerm); err != nil {
 		return nil, err
 	}
 	t.mu.Lock()
@@ -129,12 +130,12 @@ func (t *leaderTerm) confirmWriter(ctx context.Context, session string) (map[str
 	for cluster, w := range own {
 		last, known := t.grants[cluster]
 		if !known {
-			last.at = t.startTime
+			last.confirmedAt = t.startTime
 		}
-		if last.writer != w && now.Sub(last.at) < leaseTime {
+		if last.writer != w && now.Sub(last.confirmedAt) < leaseDuration {
 			delete(own, cluster)
 		} else {
-			t.grants[cluster] = grant{w, now}
+			t.grants[cluster] = leaseGrant{w, now}
 		}
 	}
 	return own, nil

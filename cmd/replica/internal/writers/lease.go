@@ -12,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// lease keeps a former writer from writing to member clusters; see kubeclient.WithFence. One confirmation from the
-// leader covers all clusters of a replica.
+// lease keeps a replica from writing to a member cluster after it was replaced as the writer: each write needs a recent
+// confirmation from the leader; see kubeclient.WithFence. One confirmation covers all clusters of a replica.
 type lease struct {
 	confirm   func(context.Context) (map[string]shard.Writer, error)
 	semaphore chan struct{} // guards last; held while a confirmation is requested
@@ -32,17 +32,18 @@ type confirmation struct {
 // awaitConfirmation returns nil once the leader has confirmed w as the writer of a cluster. Otherwise it blocks until
 // ctx is done, which happens when this replica learns that it was replaced.
 func (l *lease) awaitConfirmation(ctx context.Context, cluster string, w shard.Writer) error {
-	for l.confirmedWriters(ctx, time.Now().Add(-leaseTime))[cluster] != w {
-		if !loop.Pause(ctx, leaseTime/2) {
+	for l.confirmedWriters(ctx, time.Now().Add(-leaseDuration))[cluster] != w {
+		if !loop.Pause(ctx, leaseDuration/2) {
 			return ctx.Err()
 		}
 	}
 	return nil
 }
 
-// confirmedWriters returns the writers from a confirmation that was requested after since, or nil if it cannot get one.
-// A confirmation that is older than shard.Silence is invalid, because the leader may have replaced a silent writer by
-// then.
+// confirmedWriters returns the confirmed writer of each cluster, or nil if it cannot get a confirmation. It reuses the
+// last confirmation if that was requested after the given time, and otherwise asks the leader. A confirmation that is
+// older than shard.Silence is invalid, because by then the leader may have replaced a writer that it has not heard
+// from.
 func (l *lease) confirmedWriters(ctx context.Context, since time.Time) map[string]shard.Writer {
 	select {
 	case l.semaphore <- struct{}{}:

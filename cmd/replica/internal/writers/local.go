@@ -22,8 +22,8 @@ import (
 type LocalConfig struct {
 	Session string
 	Group   Group
-	// AwaitIndex waits until this replica has assembled a cluster up to an index. An empty cluster name means all
-	// loaded clusters.
+	// AwaitIndex waits until this replica has assembled the configuration of a member cluster up to a log index. An
+	// empty cluster name means all loaded clusters.
 	AwaitIndex func(ctx context.Context, cluster string, index uint64) error
 	// OnUpdate is called with each update, before the tasks of new clusters begin.
 	OnUpdate func(*Update)
@@ -44,10 +44,11 @@ type Local struct {
 type assignment struct {
 	cluster string
 	writer  shard.Writer
-	// index must be assembled before the tasks start, or they would write older state than the previous writer.
-	index  uint64
-	ctx    context.Context
-	cancel context.CancelFunc
+	// minAssembledIndex is the log index that this replica must have assembled before the tasks start. Otherwise they
+	// could overwrite the previous writer's results with older state.
+	minAssembledIndex uint64
+	ctx               context.Context
+	cancel            context.CancelFunc
 }
 
 // NewLocal returns a Local that writes to no cluster yet.
@@ -57,9 +58,9 @@ func NewLocal(p LocalConfig) *Local {
 	})}
 }
 
-// Follow applies the leader's updates until ctx is done. While there is no leader, this replica keeps the clusters that
-// it writes as the owner of a shard, so that an election does not restart their tasks. The writes of these tasks block
-// until there is a leader again.
+// Follow applies the leader's updates until ctx is done. While there is no leader, this replica stays the writer of the
+// clusters that were assigned to it because it owns one of their shards, so that an election does not restart their
+// tasks. The writes of these tasks block until there is a leader again.
 func (l *Local) Follow(ctx context.Context) {
 	defer l.setAssignments(nil, 0)
 	for has := (Position{}); ctx.Err() == nil; {
@@ -68,12 +69,12 @@ func (l *Local) Follow(ctx context.Context) {
 		u, err := feedCall.AskLeader(limited, l.Group, feedRequest{l.Session, has})
 		cancel()
 		if err == nil && u != nil {
-			err = l.awaitAcknowledged(ctx, u)
+			err = l.awaitAckedChangesAssembled(ctx, u)
 		}
 		if err != nil {
 			has = Position{}
 			l.dropLeaderAssignments()
-			awaitRetry(ctx, elected, err)
+			pauseBeforeRetry(ctx, elected, err)
 		} else if u != nil {
 			has = u.Position
 			l.OnUpdate(u)
@@ -84,9 +85,10 @@ func (l *Local) Follow(ctx context.Context) {
 	}
 }
 
-// awaitAcknowledged waits until this replica has assembled everything that the proxies in an update have ACKed.
-// Otherwise it would mistake the ACK of a pinned earlier version for an ACK of the version that the proxies rejected.
-func (l *Local) awaitAcknowledged(ctx context.Context, u *Update) error {
+// awaitAckedChangesAssembled waits until this replica has assembled every change that the proxies in an update have
+// ACKed. A proxy that rejects a change is sent the earlier version under a newer index. A replica that has not reached
+// that index would mistake the ACK for an ACK of the rejected version.
+func (l *Local) awaitAckedChangesAssembled(ctx context.Context, u *Update) error {
 	if u.Proxies == nil || len(u.Proxies.Proxies) == 0 {
 		return nil
 	}
@@ -95,8 +97,8 @@ func (l *Local) awaitAcknowledged(ctx context.Context, u *Update) error {
 	return l.AwaitIndex(ctx, "", u.Index)
 }
 
-func awaitRetry(ctx context.Context, elected <-chan struct{}, err error) {
-	pause := 2 * leaseTime
+func pauseBeforeRetry(ctx context.Context, elected <-chan struct{}, err error) {
+	pause := 2 * leaseDuration
 	if group.IsUnknownCall(err) { // A leader of an earlier release writes everything itself.
 		pause = feedPollTimeout
 	}
@@ -211,13 +213,13 @@ func (l *Local) RunPerCluster(ctx context.Context, task func(ctx context.Context
 	}
 }
 
-type assignmentKey struct{}
+type assignmentContextKey struct{}
 
 func (l *Local) runTask(ctx context.Context, a *assignment, task func(context.Context)) {
-	ctx, cancel := context.WithCancel(context.WithValue(ctx, assignmentKey{}, a))
+	ctx, cancel := context.WithCancel(context.WithValue(ctx, assignmentContextKey{}, a))
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
-	if l.AwaitIndex(ctx, a.cluster, a.index) == nil {
+	if l.AwaitIndex(ctx, a.cluster, a.minAssembledIndex) == nil {
 		task(kubeclient.WithFence(ctx, func(ctx context.Context) error {
 			return l.lease.awaitConfirmation(ctx, a.cluster, a.writer)
 		}))
@@ -227,7 +229,7 @@ func (l *Local) runTask(ctx context.Context, a *assignment, task func(context.Co
 // CommitFleet commits the state of a fleet, and waits until this replica has applied it. It retries until ctx is done.
 // ctx must come from While or RunPerCluster, so that the leader can refuse a writer that it has replaced.
 func (l *Local) CommitFleet(ctx context.Context, f store.Fleet) error {
-	a, ok := ctx.Value(assignmentKey{}).(*assignment)
+	a, ok := ctx.Value(assignmentContextKey{}).(*assignment)
 	if !ok {
 		return errWriterReplaced
 	}
@@ -238,14 +240,14 @@ func (l *Local) CommitFleet(ctx context.Context, f store.Fleet) error {
 		if err == nil {
 			return l.Group.WaitApplied(ctx, index)
 		}
-		if !loop.Pause(ctx, 2*leaseTime) {
+		if !loop.Pause(ctx, 2*leaseDuration) {
 			return err
 		}
 	}
 }
 
-// reportPause lets one call report a burst of changes.
-const reportPause = 20 * time.Millisecond
+// viewChangeReportPause is the pause after each viewChangedCall, so that the next call covers a whole burst of changes.
+const viewChangeReportPause = 20 * time.Millisecond
 
 // ReportViewChanges tells the leader whenever a view of this replica's clusters may have changed, until ctx is done.
 // changeCount returns the number of changes so far, and viewChanged fires after each change.
@@ -262,11 +264,11 @@ func (l *Local) ReportViewChanges(ctx context.Context, changeCount func() uint64
 			_, err := viewChangedCall.AskLeader(limited, l.Group, call.Empty{})
 			cancel()
 			if err != nil {
-				awaitRetry(ctx, elected, err)
+				pauseBeforeRetry(ctx, elected, err)
 				continue
 			}
 			sent = now
-			loop.Pause(ctx, reportPause)
+			loop.Pause(ctx, viewChangeReportPause)
 		}
 		select {
 		case <-ctx.Done():

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package writers lets the leader coordinate the writes to member clusters without reading the clusters itself. Package
-// shard assigns a writer to each cluster. A Leader sends each writer its assignments and the data that only the leader
-// has, and confirms its writes. On every replica, including the leader, a Local runs the tasks of the clusters that are
-// assigned to that replica.
+// shard assigns each cluster a writer: the one replica that may write to it. A Leader sends each writer its assignments
+// and the data that only the leader has, and confirms that the writer may still write. On every replica, including the
+// leader, a Local runs the tasks of the clusters that are assigned to that replica.
 package writers
 
 import (
@@ -33,17 +33,18 @@ type Group interface {
 const (
 	// feedCall returns once there is an update, or after feedPollTimeout.
 	feedCall call.Call[feedRequest, *Update] = "writer-feed"
-	// confirmCall returns the clusters to which a session may write now.
+	// confirmCall takes a replica's session ID, and returns the clusters to which that replica may write now.
 	confirmCall call.Call[string, map[string]shard.Writer] = "writer-confirm"
-	// commitFleetCall commits the state of a fleet, and returns its index.
+	// commitFleetCall commits the state of a fleet, and returns the index of the log entry.
 	commitFleetCall call.Call[fleetRequest, uint64] = "writer-fleet"
 	// viewChangedCall says that a view of a writer's clusters may have changed.
 	viewChangedCall call.Call[call.Empty, call.Empty] = "writer-news"
 )
 
 const (
-	// leaseTime is how long a confirmation is valid. It is shorter than an election.
-	leaseTime = 100 * time.Millisecond
+	// leaseDuration is how long a writer may rely on the leader's confirmation that it may write. It is shorter than an
+	// election.
+	leaseDuration = 100 * time.Millisecond
 	// feedPollTimeout is how long the leader keeps a feedCall open while there is no update.
 	feedPollTimeout = 10 * time.Second
 )
@@ -53,7 +54,7 @@ type Position struct{ Term, Seq uint64 }
 
 type feedRequest struct {
 	Session string
-	// Has is the position of the last Update received. If it is not the last one that the leader sent, the leader
+	// Has is the position of the last Update that the writer received. If the leader has sent another update since, it
 	// answers with a full update.
 	Has Position
 }
@@ -64,8 +65,8 @@ type Update struct {
 	// Full means that the update replaces all earlier updates. Named is set only in a full update.
 	Full  bool                    `json:",omitempty"`
 	Named map[string]shard.Writer `json:",omitempty"` // the clusters assigned to the writer
-	// Index is at least as high as any index that earlier writers may have written statuses for, and any index that the
-	// proxies in Proxies have ACKed.
+	// Index is the log index that the writer must assemble before it acts on the update. No earlier writer has written
+	// statuses for a higher index, and no proxy in Proxies has ACKed one.
 	Index uint64 `json:",omitempty"`
 
 	// The following fields are empty in the updates that the leader sends to itself.

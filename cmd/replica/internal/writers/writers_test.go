@@ -188,11 +188,11 @@ type attemptKey struct{}
 
 // RoundTrip is the API server. It knows when each write has entered the client.
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
-	a, began := r.Context().Value(assignmentKey{}).(*assignment), r.Context().Value(attemptKey{}).(time.Time)
+	a, began := r.Context().Value(assignmentContextKey{}).(*assignment), r.Context().Value(attemptKey{}).(time.Time)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	epoch, newest := a.writer.Epoch, w.newest[a.cluster]
-	if deposed, was := w.since[epoch]; was && began.Sub(deposed) >= leaseTime {
+	if deposed, was := w.since[epoch]; was && began.Sub(deposed) >= leaseDuration {
 		w.Errorf("%+v writes %v after it was replaced", a.writer, began.Sub(deposed))
 	}
 	if epoch < newest.epoch && began.After(newest.sent) {
@@ -217,7 +217,7 @@ func (n *node) run(ctx context.Context) {
 	n.w.running.Go(func() { l.Follow(ctx) })
 	n.w.running.Go(func() {
 		l.RunPerCluster(ctx, func(ctx context.Context, cluster string) {
-			epoch := ctx.Value(assignmentKey{}).(*assignment).writer.Epoch
+			epoch := ctx.Value(assignmentContextKey{}).(*assignment).writer.Epoch
 			for i := 1; loop.Pause(ctx, 23*time.Millisecond); i++ {
 				r, _ := http.NewRequestWithContext(context.WithValue(ctx, attemptKey{}, time.Now()), http.MethodPatch,
 					"http://"+cluster+".invalid/", nil)

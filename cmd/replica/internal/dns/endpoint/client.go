@@ -18,9 +18,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-var resource = schema.GroupVersionResource{Group: "externaldns.k8s.io", Version: "v1alpha1", Resource: "dnsendpoints"}
+var dnsEndpointResource = schema.GroupVersionResource{Group: "externaldns.k8s.io", Version: "v1alpha1", Resource: "dnsendpoints"}
 
-// Client reads and writes Fleetgate's DNSEndpoints in one namespace. Its writes obey kubeclient.WithFence.
+// Client reads and writes Fleetgate's DNSEndpoints in one namespace. If a write's context has a check from
+// kubeclient.WithFence, the write is sent only if that check passes.
 type Client struct{ objects dynamic.ResourceInterface }
 
 // NewClient returns a Client. It does not connect yet.
@@ -29,7 +30,7 @@ func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connecting to the home cluster: %w", err)
 	}
-	return &Client{client.Resource(resource).Namespace(namespace)}, nil
+	return &Client{client.Resource(dnsEndpointResource).Namespace(namespace)}, nil
 }
 
 // Write creates or replaces the DNSEndpoint of a hostname, or deletes it if o is nil.
@@ -38,7 +39,7 @@ func (c *Client) Write(ctx context.Context, hostname string, o *Object) error {
 	defer cancel()
 	if o == nil {
 		if err := c.objects.Delete(ctx, Name(hostname), metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
-			return withRemedy(err)
+			return addAdviceToError(err)
 		}
 		return nil
 	}
@@ -48,23 +49,23 @@ func (c *Client) Write(ctx context.Context, hostname string, o *Object) error {
 	}
 	_, err = c.objects.Patch(ctx, Name(hostname), types.ApplyPatchType, body,
 		metav1.PatchOptions{FieldManager: "fleetgate", Force: new(true)})
-	return withRemedy(err)
+	return addAdviceToError(err)
 }
 
 // An Observer receives DNSEndpoints by name. A nil value means that the object was deleted. If all is true, the map is
 // a complete list.
 type Observer func(objects map[string]*Object, all bool)
 
-// Follow passes all DNSEndpoints to observe, and then each change, until ctx is done. report receives the outcome of
-// each API request.
+// Follow passes all DNSEndpoints to observe, and then each change, until ctx is done. It calls report with the error of
+// each API request, or with nil on success.
 func (c *Client) Follow(ctx context.Context, observe Observer, report func(error)) {
 	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.objects.List(ctx, o) }
-	kubeclient.Reflect(ctx, resource.Resource, kubeclient.ListWatch(kubeclient.NewBudget(0, 0).Reserve(),
-		func(o *metav1.ListOptions) { o.LabelSelector = label + "=true" }, func(err error) { report(withRemedy(err)) },
+	kubeclient.Reflect(ctx, dnsEndpointResource.Resource, kubeclient.ListWatch(kubeclient.NewBudget(0, 0).Reserve(),
+		func(o *metav1.ListOptions) { o.LabelSelector = managedLabel + "=true" }, func(err error) { report(addAdviceToError(err)) },
 		list, c.objects.Watch), observerStore(observe))
 }
 
-func withRemedy(err error) error {
+func addAdviceToError(err error) error {
 	switch {
 	case apierrors.IsNotFound(err):
 		return errors.New("the home cluster has no CRD dnsendpoints.externaldns.k8s.io: install the CRD of " +

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	label              = "fleetgate.io/dns"
+	managedLabel       = "fleetgate.io/dns"
 	annotationHostname = "fleetgate.io/hostname"
 	annotationGateways = "fleetgate.io/gateways"
 )
@@ -45,8 +45,8 @@ type Property struct {
 	Value string `json:"value"`
 }
 
-// Name returns a valid name of at most 63 characters for the DNSEndpoint of a hostname. External-dns repeats the name
-// in a TXT record, whose strings are limited to 255 characters.
+// Name returns the object name of a hostname's DNSEndpoint. The name has at most 63 characters, because external-dns
+// repeats it in a TXT record, whose strings are limited to 255 characters.
 func Name(hostname string) string {
 	readable, sum := strings.Replace(hostname, "*", "wildcard", 1), sha256.Sum256([]byte(hostname))
 	return fmt.Sprintf("%s-%x", strings.TrimRight(readable[:min(len(readable), 42)], ".-"), sum[:10])
@@ -66,15 +66,15 @@ func encode(o *Object) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := manifest{TypeMeta: metav1.TypeMeta{APIVersion: resource.GroupVersion().String(), Kind: "DNSEndpoint"},
-		Metadata: metav1.ObjectMeta{Name: Name(o.Hostname), Labels: map[string]string{label: "true"},
+	m := manifest{TypeMeta: metav1.TypeMeta{APIVersion: dnsEndpointResource.GroupVersion().String(), Kind: "DNSEndpoint"},
+		Metadata: metav1.ObjectMeta{Name: Name(o.Hostname), Labels: map[string]string{managedLabel: "true"},
 			Annotations: map[string]string{annotationHostname: o.Hostname, annotationGateways: string(gateways)}}}
 	m.Spec.Endpoints = o.Records
 	return json.Marshal(m)
 }
 
-// decode converts a DNSEndpoint, and skips fields that it cannot parse. The result then differs from the desired
-// object, so the DNSEndpoint is rewritten.
+// decode converts a DNSEndpoint to an Object, leaving out the fields that it cannot parse. Such an Object differs from
+// the desired one, so the Publisher overwrites the damaged DNSEndpoint.
 func decode(u *unstructured.Unstructured) *Object {
 	observed, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
 	annotations := u.GetAnnotations()
