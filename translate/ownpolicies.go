@@ -110,8 +110,8 @@ func refuseTrafficTarget(v *view, p *attach.Policy, t attach.Target) *record.Pro
 		return attach.NotFound(`target %s has the group %s: write group: ""`, t, t.Group)
 	}
 	if !mayTarget(kindTrafficPolicy, t) && (t.Group != gatewayv1.GroupName || !http) {
-		return attach.NotFound("target %s is no Gateway, ListenerSet, HTTPRoute, GRPCRoute, Service or XBackend: "+
-			"name one of these", t)
+		return attach.NotFound("target %s is not a Gateway, ListenerSet, HTTPRoute, GRPCRoute, Service or XBackend: "+
+			"name an object of one of these kinds", t)
 	}
 	return checkSectionExists(v, p.Object.Namespace, t)
 }

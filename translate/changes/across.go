@@ -15,8 +15,7 @@ type Version struct {
 }
 
 // Across returns the differences between an object in two member clusters, one per line. Names that begin with the name
-// of the cluster, such as those of Envoy clusters, are compared without it. The record of a target has only texts for the
-// settings of an AccessPolicy or a TrafficPolicy, so the caller must give equal settings equal texts.
+// of the cluster, such as those of Envoy clusters, are compared without it.
 func Across(kind record.Kind, a, b Version) ([]string, error) {
 	all, err := CompareAcross(kind, a, b)
 	return Lines(all), err
@@ -84,14 +83,7 @@ func (v Version) portable(kind record.Kind) (any, error) {
 	if fields, ok := t.(map[string]any); ok && kind == record.KindGateway {
 		delete(fields, "Labels") // Deployment tools label the Gateway of each cluster differently.
 	}
-	t = withoutCluster(t, v.Cluster)
-	if fields, _ := t.(map[string]any); fields["policySettings"] != nil {
-		var listed struct{ Policies []record.Attached }
-		err = record.Unmarshal(v.Payload, &listed)
-		rules, _ := fields["rules"].([]any)
-		fields["policySettings"] = portableSettings(listed.Policies, rules)
-	}
-	return t, err
+	return withoutCluster(t, v.Cluster), err
 }
 
 // withoutCluster removes the name of a cluster from a tree, and empty values, which do not count as differences.

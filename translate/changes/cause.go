@@ -2,7 +2,6 @@ package changes
 
 import (
 	"encoding/json"
-	"reflect"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -43,7 +42,7 @@ type listenerOwner struct {
 // listenerOwnerCause returns the policies and EnvoyFleet settings that changed a Gateway or a ListenerSet, and the
 // problems that they cause.
 func listenerOwnerCause(a, b listenerOwner) []Difference {
-	out := policyCause(a.Policies, b.Policies, false)
+	out := policyCause(a.Policies, b.Policies)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
 	if !invalid { // The record of an invalid EnvoyFleet lacks the requested settings.
 		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
@@ -51,7 +50,7 @@ func listenerOwnerCause(a, b listenerOwner) []Difference {
 	if len(out) == 0 {
 		return nil
 	}
-	return append(out, differingProblems(problemLeaves(a.allProblems()), problemLeaves(b.allProblems()))...)
+	return append(out, differingSets("problems", messages(a.allProblems()), messages(b.allProblems()))...)
 }
 
 // fleetTree returns the merged spec of the EnvoyFleets of a Gateway, or nil.
@@ -76,7 +75,7 @@ func (l listenerOwner) allProblems() []record.Problem {
 // routeCause returns the author's edits to a route. If there are none, it returns the problems that a change to another
 // object caused or solved. In both cases it also names the policies that changed.
 func routeCause(a, b record.Route) []Difference {
-	policies := policyCause(a.Policies, b.Policies, !reflect.DeepEqual(a.Rules, b.Rules))
+	policies := policyCause(a.Policies, b.Policies)
 	var specA, specB any
 	if json.Unmarshal(a.Spec, &specA) == nil && json.Unmarshal(b.Spec, &specB) == nil {
 		if edits := differences("", specA, specB); len(edits) > 0 {
@@ -86,13 +85,23 @@ func routeCause(a, b record.Route) []Difference {
 	if a.Object != b.Object {
 		return nil
 	}
-	return append(policies, differingProblems(problemLeaves(a.Problems), problemLeaves(b.Problems))...)
+	return append(policies, differingSets("problems", messages(a.Problems), messages(b.Problems))...)
+}
+
+func messages(problems []record.Problem) (out []any) {
+	seen := map[string]bool{}
+	for _, p := range problems {
+		if !seen[p.Message] {
+			seen[p.Message], out = true, append(out, p.Message)
+		}
+	}
+	return out
 }
 
 func backendCause(a, b record.Backend) []Difference {
 	switch {
 	case a.Missing == b.Missing:
-		return policyCause(a.Policies, b.Policies, false)
+		return policyCause(a.Policies, b.Policies)
 	case a.Missing:
 		return []Difference{{Text: "can be used again"}}
 	case b.Problem != nil:

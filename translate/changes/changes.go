@@ -150,8 +150,30 @@ func asTree(v any) (any, error) {
 		delete(fields, "Level") // these change when an upgrade is finished, which is no edit of the object
 		delete(fields, "Strict")
 	}
-	markWords(out)
+	shortenProblems(out)
 	return out, nil
+}
+
+// shortenProblems replaces each problem in a tree by its message.
+func shortenProblems(v any) {
+	switch v := v.(type) {
+	case []any:
+		for i, item := range v {
+			if p, ok := item.(map[string]any); ok && p["reason"] != nil && p["message"] != nil {
+				v[i] = p["message"]
+			}
+			shortenProblems(v[i])
+		}
+	case map[string]any:
+		if v["reason"] != nil && v["message"] != nil { // These fields appear when an upgrade is finished.
+			delete(v, "code")
+			delete(v, "cause")
+			delete(v, "field")
+		}
+		for _, below := range v {
+			shortenProblems(below)
+		}
+	}
 }
 
 // differences compares two trees below a path.
@@ -174,7 +196,7 @@ func differences(path string, a, b any) []Difference {
 		return []Difference{added(path, shown(b))}
 	case b == nil:
 		return []Difference{removed(path, shown(a))}
-	case text(a) == text(b), isWorded(a) && same(a, b):
+	case text(a) == text(b):
 		return nil
 	case shown(a) == "" || shown(b) == "":
 		return []Difference{{Path: path, Text: "changed"}}
@@ -201,13 +223,16 @@ func differingSets(path string, a, b []any) []Difference {
 	if path == "problems" {
 		return differingProblems(a, b)
 	}
-	var parts []string
-	gone, come := unmatched(a, b)
-	for _, x := range gone {
-		parts = append(parts, "-"+x)
+	var parts, gone, come []string
+	for _, x := range a {
+		if !slices.Contains(b, x) {
+			parts, gone = append(parts, "-"+text(x)), append(gone, text(x))
+		}
 	}
-	for _, y := range come {
-		parts = append(parts, "+"+y)
+	for _, y := range b {
+		if !slices.Contains(a, y) {
+			parts, come = append(parts, "+"+text(y)), append(come, text(y))
+		}
 	}
 	d := Difference{Path: path, Text: strings.Join(parts, " "), Old: strings.Join(gone, " "), New: strings.Join(come, " ")}
 	switch {
@@ -218,7 +243,7 @@ func differingSets(path string, a, b []any) []Difference {
 			d.Type = Removed
 		}
 		return []Difference{d}
-	case !slices.EqualFunc(a, b, same):
+	case !slices.Equal(a, b):
 		return []Difference{{Path: path, Text: "in another order"}}
 	}
 	return nil
@@ -226,12 +251,15 @@ func differingSets(path string, a, b []any) []Difference {
 
 // differingProblems has a line for each problem that is new, and then for each that is solved.
 func differingProblems(a, b []any) (out []Difference) {
-	gone, come := unmatched(a, b)
-	for _, message := range come {
-		out = append(out, Difference{Type: NewProblem, Text: "new problem: " + message})
+	for _, y := range b {
+		if !slices.Contains(a, y) {
+			out = append(out, Difference{Type: NewProblem, Text: "new problem: " + text(y)})
+		}
 	}
-	for _, message := range gone {
-		out = append(out, Difference{Type: SolvedProblem, Text: "solved: " + message})
+	for _, x := range a {
+		if !slices.Contains(b, x) {
+			out = append(out, Difference{Type: SolvedProblem, Text: "solved: " + text(x)})
+		}
 	}
 	return out
 }
@@ -279,11 +307,8 @@ func shown(v any) string {
 }
 
 func text(v any) string {
-	switch v := v.(type) {
-	case string:
-		return v
-	case worded:
-		return v.text
+	if s, ok := v.(string); ok {
+		return s
 	}
 	b, _ := json.Marshal(v)
 	return string(b)

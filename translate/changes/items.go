@@ -22,9 +22,6 @@ func differingItems(path string, a, b []any) (out []Difference) {
 		for ; j < next[1]; j++ {
 			out = append(out, added(fmt.Sprintf("%s[%d]", path, j), summarizeItem(b[j])))
 		}
-		if i < len(a) { // Aligned items may still differ in the details of a problem.
-			out = append(out, differences(fmt.Sprintf("%s[%d]", path, j), a[i], b[j])...)
-		}
 		i, j = i+1, j+1
 	}
 	return out

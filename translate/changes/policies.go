@@ -18,7 +18,7 @@ func policyTree(p record.Policy) (any, error) {
 	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
 		return asTree(p)
 	}
-	fields["problems"] = problemLeaves(p.Problems)
+	fields["problems"] = messages(p.Problems)
 	return spellOutZeros(fields), nil
 }
 
@@ -51,9 +51,8 @@ func policyLabel(a record.Attached) string {
 	return a.Policy.Kind + " " + a.Policy.Name + " (for " + a.Section + ")"
 }
 
-// policyCause returns the policies that were added, removed or changed between two versions of a record. rulesDiffer
-// says whether the record is a route whose compiled rules have changed.
-func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Difference) {
+// policyCause returns the policies that were added, removed or changed between two versions of a record.
+func policyCause(before, after []record.Attached) (out []Difference) {
 	add := func(a record.Attached, text string) {
 		d := Difference{Text: policyLabel(a) + ": " + text}
 		if record.HasTargets(a.Policy.Kind) {
@@ -71,13 +70,7 @@ func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Diffe
 			continue
 		}
 		a := before[at]
-		// The same version of a policy can have different texts: after a release rewords them, or after the ConfigMap
-		// of a RouteFilter changes.
-		textsCount := a.Policy != b.Policy || rulesDiffer && !record.HasTargets(b.Policy.Kind)
 		edits := differences("", settingsTree(a), settingsTree(b))
-		edits = slices.DeleteFunc(edits, func(d Difference) bool {
-			return !textsCount && d.Type != Added && d.Type != Removed
-		})
 		switch {
 		case a.Policy != b.Policy && (record.HasTargets(b.Policy.Kind) || len(edits) == 0):
 			add(b, "changed")
@@ -129,36 +122,13 @@ func withPolicies(tree any, policies []record.Attached) any {
 	for _, a := range policies {
 		names = append(names, policyLabel(a))
 		for _, s := range a.Settings {
-			name := policyLabel(a) + " " + s.Field
-			settings = append(settings, worded{text: name + "=" + s.Value, facts: name + " " + a.Policy.Version()})
+			settings = append(settings, policyLabel(a)+" "+s.Field+"="+s.Value)
 		}
 	}
 	if len(policies) > 0 {
 		fields["policies"], fields["policySettings"] = names, settings
 	}
 	return fields
-}
-
-// portableSettings returns the settings of a record's policies for a comparison between member clusters, where object
-// versions mean nothing. rules is the portable tree of the compiled rules. The settings of a RouteFilter are compared
-// by the rules that it applies to.
-func portableSettings(policies []record.Attached, rules []any) (out []any) {
-	for _, a := range policies {
-		for _, s := range a.Settings {
-			name := policyLabel(a) + " " + s.Field
-			leaf := worded{text: name + "=" + s.Value, facts: name + "=" + s.Value}
-			if !record.HasTargets(a.Policy.Kind) {
-				leaf.facts = name
-				for i, rule := range rules {
-					if slices.Contains(a.Rules, i) {
-						leaf.facts += " " + record.Hash([]byte(text(rule)))
-					}
-				}
-			}
-			out = append(out, leaf)
-		}
-	}
-	return out
 }
 
 // withoutPolicyFilters removes the filters of policies from the tree of a match, and keeps the rule's own filters.

@@ -72,14 +72,9 @@ type variant struct {
 }
 
 // variantOf returns the variant that a cluster serves.
-func variantOf(state *assemble.State, k record.Key, served assemble.InEffect,
-	words settingTexts) (v variant, err error) {
+func variantOf(k record.Key, served assemble.InEffect) (v variant, err error) {
 	v.Cluster, v.hash, v.degraded = k.Cluster, served.Hash, served.Degraded
-	v.Payload, err = record.Marshal(served.Value)
-	if err == nil {
-		v.Payload, err = words.normalize(state, k, v.Payload)
-	}
-	if err == nil {
+	if v.Payload, err = record.Marshal(served.Value); err == nil {
 		v.fingerprint, err = v.Fingerprint(k.Kind)
 	}
 	return v, err
@@ -91,7 +86,6 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	out.Outdated = map[string]string{}
 	var variants []variant
 	var missing []string
-	words := settingTexts{}
 	for _, k.Cluster = range clusters {
 		served, ok := state.InEffect("", k)
 		if !ok {
@@ -103,7 +97,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 		} else if served.Pending != "" {
 			out.Outdated[k.Cluster] = api.NotLive
 		}
-		v, err := variantOf(state, k, served, words)
+		v, err := variantOf(k, served)
 		if err != nil {
 			return out, err
 		}
@@ -121,7 +115,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
 	out.Same = variants[0].clusters
 	for _, v := range variants[1:] {
-		details := compareVariants(k.Kind, variants[0].withSpec(state, get, k, words), v.withSpec(state, get, k, words))
+		details := compareVariants(k.Kind, variants[0].withSpec(get, k), v.withSpec(get, k))
 		out.Others = append(out.Others,
 			api.DriftGroup{Clusters: v.clusters, Differences: changes.Lines(details), Details: details})
 	}
@@ -133,7 +127,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 
 // withSpec returns a route's variant with the payload from the store, because the assembled state does not keep specs.
 // If the store no longer has that content, it returns v unchanged.
-func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key, words settingTexts) variant {
+func (v variant) withSpec(get recordReader, k record.Key) variant {
 	k.Cluster = v.Cluster
 	if k.Kind != record.KindRoute {
 		return v
@@ -143,11 +137,8 @@ func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key,
 		return v
 	}
 	for _, c := range []*store.Content{&r.Cur, r.Prev, converge.ServedContent(r)} {
-		if c == nil || c.Hash != v.hash {
-			continue
-		}
-		if payload, err := words.normalize(state, k, c.Payload); err == nil {
-			v.Payload = payload
+		if c != nil && c.Hash == v.hash {
+			v.Payload = c.Payload
 		}
 	}
 	return v

@@ -33,6 +33,26 @@ func TestDriftOfARouteNamesTheFieldsOfItsSpec(t *testing.T) {
 	}
 }
 
+// TestDriftOfSigningKeys: the policies are equal, but their ConfigMaps hold different keys.
+func TestDriftOfSigningKeys(t *testing.T) {
+	state := assemble.New(assemble.Config{})
+	policy := record.Object{Kind: record.AccessPolicy, Namespace: "shop", Name: "staff"}
+	for _, cluster := range []string{"a", "b"} {
+		add := func(kind record.Kind, name string, value any) {
+			state.Apply([]assemble.Change{{Key: record.Key{Cluster: cluster, Namespace: "shop", Kind: kind, Name: name},
+				Cur: &assemble.Content{Content: record.NewContent(payloadFor(t, value), nil), Index: 1}}})
+		}
+		add(record.KindPolicy, "AccessPolicy/staff", record.Policy{Object: policy,
+			Spec: []byte(`{"authentication": {"jwt": {"keys": {"configMapRef": {"name": "keys"}}}}}`)})
+		add(record.KindRoute, "HTTPRoute/web", record.Route{Policies: []record.Attached{{Policy: policy,
+			Settings: []record.Setting{{Field: "authentication.jwt.keys", Value: "the keys of " + cluster}}}}})
+	}
+	found, err := findDrift(t.Context(), state, noRecords, api.HistoryQuery{})
+	if err != nil || len(found) != 1 || found[0].Name != "web" {
+		t.Errorf("got %+v, %v; want the route", found, err)
+	}
+}
+
 func TestDrift(t *testing.T) {
 	var all []assemble.Change
 	for i, cluster := range []string{"a", "b", "c", "d"} {

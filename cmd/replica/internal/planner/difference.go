@@ -22,7 +22,7 @@ func differences(a, b requestTrace) (settings []string, differs bool) {
 		return nil, true
 	}
 	if a.Route != "" && b.Route != "" {
-		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a, b))
+		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a.Answer, b.Answer))
 		settings = append(settings, leafDifferences(a, b, settings)...)
 	}
 	if externalAuthDiffers(a.Answer, b.Answer) {
@@ -93,9 +93,9 @@ func ruleDifferences(a, b *routev3.Route) (out []string) {
 	return out
 }
 
-// policyDifferences names the policy fields whose values differ between two traces.
-func policyDifferences(a, b requestTrace) []string {
-	before, after := valuesOf(a.Answer, ""), valuesOf(b.Answer, "")
+// policyDifferences names the policy fields whose values differ between two answers.
+func policyDifferences(a, b explain.Answer) []string {
+	before, after := valuesOf(a, ""), valuesOf(b, "")
 	both := maps.Clone(before)
 	maps.Copy(both, after)
 	selective := selectorDifferences(a, b)
@@ -103,7 +103,7 @@ func policyDifferences(a, b requestTrace) []string {
 		if field == fieldRules || field == fieldExceptions || field == fieldLimits {
 			return !slices.Contains(selective, field)
 		}
-		return slices.Equal(before[field], after[field]) || sameSpecs(a, b, field)
+		return slices.Equal(before[field], after[field])
 	})
 }
 
@@ -128,20 +128,15 @@ func isReportOnly(p explain.Policy) bool {
 	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
 }
 
-// settingsInEffect returns the settings of a policy that apply to the traced request.
-func settingsInEffect(p explain.Policy) []explain.Setting {
-	if p.ReplacedBy != "" || p.Kind == record.AccessPolicy && isReportOnly(p) {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(p.Settings), func(s explain.Setting) bool { return s.OverriddenBy != "" })
-}
-
 // valuesOf returns the effective values of each field in the policies of a kind. An empty kind means all policies.
 func valuesOf(a explain.Answer, kind string) map[string][]string {
 	out := map[string][]string{}
 	for _, p := range a.Policies {
-		for _, s := range settingsInEffect(p) {
-			if kind == "" || kind == p.Kind {
+		if p.Kind == record.AccessPolicy && isReportOnly(p) {
+			continue
+		}
+		for _, s := range p.Settings {
+			if p.ReplacedBy == "" && s.OverriddenBy == "" && (kind == "" || kind == p.Kind) {
 				out[s.Field] = append(out[s.Field], s.Value)
 			}
 		}

@@ -80,9 +80,7 @@ func changedPaths(was, now leafValues) []string {
 	maps.Copy(both, was)
 	maps.Copy(both, now)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(path string) bool {
-		a, isDescribedA := was[path].(opaqueLeaf)
-		b, isDescribedB := now[path].(opaqueLeaf)
-		return isDescribedA && isDescribedB && a.equal(b) || reflect.DeepEqual(was[path], now[path])
+		return reflect.DeepEqual(was[path], now[path])
 	})
 }
 
@@ -102,8 +100,6 @@ func textOfLeaf(value any) string {
 		return "unset"
 	case string:
 		return value
-	case opaqueLeaf:
-		return value.text
 	}
 	text, _ := json.Marshal(value) // The value was decoded from JSON, so it encodes.
 	return string(text)

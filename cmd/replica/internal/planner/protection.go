@@ -36,19 +36,16 @@ func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
 // requestTrace is the path of a request through a Gateway, with the policies that apply to the request.
 type requestTrace struct {
 	explain.Answer
-	snapshot snapshot
-	gateway  record.Key
-	guards   []enforcedPolicy
-	traffic  leafValues // the effective settings of the request's TrafficPolicies
-	fleet    *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
+	guards  []enforcedPolicy
+	traffic leafValues // the effective settings of the request's TrafficPolicies
+	fleet   *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
 	// sampled means that the trace represents only the requests that its policies treat like this request, and that
 	// other traces cover the rest. Otherwise the trace represents all requests of its route match.
 	sampled bool
 }
 
 func (s snapshot) newTrace(gateway record.Key, a explain.Answer, sampled bool) requestTrace {
-	return requestTrace{a, s, gateway, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway),
-		sampled}
+	return requestTrace{a, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway), sampled}
 }
 
 // lostChecks describes the checks of the trace before that are missing from the trace after, or may be weaker there.

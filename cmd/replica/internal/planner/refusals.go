@@ -59,7 +59,7 @@ func (c *comparison) refusals() (out []refusal) {
 			old, _ = statusview.Refusals(c.before.State, k)
 		}
 		for _, r := range now {
-			if !c.wasAlreadyRefused(k, r, old) {
+			if !slices.Contains(old, r) {
 				out = append(out, refusal{
 					plan.Refusal{Object: name, Part: r.Part, Place: c.positionOf(k, ref), Reason: r.Reason,
 						Message: r.Message, Code: r.Code},

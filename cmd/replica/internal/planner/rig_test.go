@@ -32,7 +32,6 @@ type site struct {
 	room    func() int64
 	limits  translate.Limits
 	hidden  map[event.Ref]event.Object
-	records map[record.Key]translate.Put
 
 	mu    sync.Mutex
 	reads []string
@@ -56,8 +55,7 @@ func newSite(t testing.TB, clusters map[string]string) *site {
 
 func newLimitedSite(t testing.TB, clusters map[string]string, limits translate.Limits) *site {
 	t.Helper()
-	s := &site{limits: limits, objects: map[string]*translate.Objects{}, hidden: map[event.Ref]event.Object{},
-		records: map[record.Key]translate.Put{}}
+	s := &site{limits: limits, objects: map[string]*translate.Objects{}, hidden: map[event.Ref]event.Object{}}
 	s.state = assemble.New(assemble.Config{ControllerNames: configOf("").ControllerNames,
 		KeepsScopes: func(string) bool { return s.divided }})
 	for cluster, text := range clusters {
@@ -79,7 +77,6 @@ func newLimitedSite(t testing.TB, clusters map[string]string, limits translate.L
 		}
 		var changes []assemble.Change
 		for _, p := range translate.New(s.config(cluster)).Apply(events).Puts {
-			s.records[p.Key] = p
 			changes = append(changes, assemble.Change{Key: p.Key, Cur: &assemble.Content{Content: p.Content()}})
 		}
 		s.state.Apply(changes)

@@ -93,12 +93,10 @@ func eachContainsAny(values, texts []string) bool {
 	})
 }
 
-// selectorDifferences names the fields with selectors that treat a request differently in two traces.
-func selectorDifferences(a, b requestTrace) (out []string) {
+// selectorDifferences names the fields with selectors that treat a request differently in two answers.
+func selectorDifferences(a, b explain.Answer) (out []string) {
 	for _, field := range []string{fieldLimits, fieldRules, fieldExceptions} {
-		differs := !slices.Equal(effectsOf(a.Answer, field), effectsOf(b.Answer, field))
-		// Rate limits are compared by display text, so their specs must differ too.
-		if differs && (field != fieldLimits || !sameSpecs(a, b, field)) {
+		if !slices.Equal(effectsOf(a, field), effectsOf(b, field)) {
 			out = append(out, field)
 		}
 	}

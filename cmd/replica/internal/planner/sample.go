@@ -75,7 +75,7 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 // each path is listed separately.
 func (c *comparison) listSample(request plan.Request, path string, before, after requestTrace) {
 	c.result.Counts.Compared++
-	if len(selectorDifferences(before, after)) == 0 {
+	if len(selectorDifferences(before.Answer, after.Answer)) == 0 {
 		path = ""
 	}
 	if settings, differs := differences(before, after); differs {

@@ -84,19 +84,20 @@ func (s snapshot) enforcedPolicies(gateway record.Key, a explain.Answer) (out []
 }
 
 // trafficLeaves returns the effective TrafficPolicy settings for the request that a describes. If a policy's spec is
-// unknown, each of its fields becomes a single opaqueLeaf.
+// unknown, the display text of each field stands for its leaves.
 func (s snapshot) trafficLeaves(gateway record.Key, a explain.Answer) leafValues {
 	out := leafValues{}
 	for _, p := range a.Policies {
 		if p.Kind != record.TrafficPolicy {
 			continue
 		}
-		own := s.specOf(keyOfPolicy(gateway, p))
+		own := s.specOf(record.Key{Cluster: gateway.Cluster, Namespace: p.Namespace, Kind: record.KindPolicy,
+			Name: record.Join(p.Kind, p.Name)})
 		for _, setting := range p.Settings {
 			switch {
 			case setting.OverriddenBy != "":
 			case own == nil:
-				out[setting.Field] = opaqueLeaf{p.String(), s.versionOf(gateway, p), setting.Value}
+				out[setting.Field] = setting.Value
 			default:
 				own.leaves.copyField(out, setting.Field)
 			}
