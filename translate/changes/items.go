@@ -22,10 +22,6 @@ func differingItems(path string, a, b []any) (out []Difference) {
 		for ; j < next[1]; j++ {
 			out = append(out, added(fmt.Sprintf("%s[%d]", path, j), summarizeItem(b[j])))
 		}
-		// Items that count as equal for the alignment may still differ in a problem's code, cause or field.
-		if i < len(a) {
-			out = append(out, differences(fmt.Sprintf("%s[%d]", path, j), a[i], b[j])...)
-		}
 		i, j = i+1, j+1
 	}
 	return out

@@ -19,7 +19,7 @@ func policyTree(p record.Policy) (any, error) {
 	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
 		return asTree(p)
 	}
-	fields["problems"] = problemLeaves(p.Problems)
+	fields["problems"] = messages(p.Problems)
 	return stringifyZeroValues(fields), nil
 }
 
@@ -52,9 +52,8 @@ func policyLabel(a record.Attached) string {
 	return a.Policy.Kind + " " + a.Policy.Name + " (for " + a.Section + ")"
 }
 
-// policyCause returns the policies that were added, removed or changed between two versions of a record. rulesDiffer
-// says whether the record is a route whose compiled rules have changed.
-func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Difference) {
+// policyCause returns the policies that were added, removed or changed between two versions of a record.
+func policyCause(before, after []record.Attached) (out []Difference) {
 	add := func(a record.Attached, text string) {
 		d := Difference{Text: policyLabel(a) + ": " + text}
 		if record.HasTargets(a.Policy.Kind) {
@@ -72,14 +71,7 @@ func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Diffe
 			continue
 		}
 		a := before[at]
-		// The descriptions of settings can differ although the policy's version is the same: a release may have
-		// reworded them, or the ConfigMap of a RouteFilter has changed. Only the second case is a real change, and it
-		// also changes the compiled rules.
-		textsCount := a.Policy != b.Policy || rulesDiffer && !record.HasTargets(b.Policy.Kind)
 		edits := differences("", settingsTree(a), settingsTree(b))
-		edits = slices.DeleteFunc(edits, func(d Difference) bool {
-			return !textsCount && d.Type != Added && d.Type != Removed
-		})
 		switch {
 		case a.Policy != b.Policy && (record.HasTargets(b.Policy.Kind) || len(edits) == 0):
 			add(b, "changed")
@@ -131,8 +123,7 @@ func withPolicies(tree any, policies []record.Attached) any {
 	for _, a := range policies {
 		names = append(names, policyLabel(a))
 		for _, s := range a.Settings {
-			name := policyLabel(a) + " " + s.Field
-			settings = append(settings, worded{text: name + "=" + s.Value, facts: name + " " + a.Policy.Version()})
+			settings = append(settings, policyLabel(a)+" "+s.Field+"="+s.Value)
 		}
 	}
 	if len(policies) > 0 {
@@ -141,30 +132,7 @@ func withPolicies(tree any, policies []record.Attached) any {
 	return fields
 }
 
-// portableSettings returns the settings of a record's policies in a form that can be compared between member clusters,
-// whose object versions are unrelated. rules holds the route's compiled rules in such a form. For a RouteFilter, the
-// comparison uses hashes of the compiled rules that it applies to, instead of the values of its settings.
-func portableSettings(policies []record.Attached, rules []any) (out []any) {
-	for _, a := range policies {
-		for _, s := range a.Settings {
-			name := policyLabel(a) + " " + s.Field
-			leaf := worded{text: name + "=" + s.Value, facts: name + "=" + s.Value}
-			if !record.HasTargets(a.Policy.Kind) {
-				leaf.facts = name
-				for i, rule := range rules {
-					if slices.Contains(a.Rules, i) {
-						leaf.facts += " " + record.Hash([]byte(text(rule)))
-					}
-				}
-			}
-			out = append(out, leaf)
-		}
-	}
-	return out
-}
-
-// withoutPolicyFilters removes the filter configurations that come from policies from the decoded JSON of a match's
-// Envoy route. It keeps the rule's own filters.
+// withoutPolicyFilters removes the filters of policies from the tree of a match, and keeps the rule's own filters.
 func withoutPolicyFilters(match map[string]any, r *record.Route, rule int) {
 	all, _ := match["typedPerFilterConfig"].(map[string]any)
 	if len(r.Policies) == 0 || all == nil {

@@ -36,8 +36,6 @@ func (c *comparison) findLosses(before, after requestTrace, r plan.Request) {
 // requestTrace is the path of a request through a Gateway, with the policies that apply to the request.
 type requestTrace struct {
 	explain.Answer
-	snapshot        snapshot
-	gateway         record.Key
 	accessPolicies  []enforcedPolicy
 	trafficSettings leafValues // the effective settings of the request's TrafficPolicies
 	fleetSpec       *spec      // the Gateway's merged EnvoyFleets, or nil if its parameters are invalid
@@ -47,8 +45,7 @@ type requestTrace struct {
 }
 
 func (s snapshot) newTrace(gateway record.Key, a explain.Answer, sampled bool) requestTrace {
-	return requestTrace{a, s, gateway, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway),
-		sampled}
+	return requestTrace{a, s.enforcedPolicies(gateway, a), s.trafficLeaves(gateway, a), s.specOf(gateway), sampled}
 }
 
 // lostChecks describes the checks that apply to a request before the change, and are missing or may be weaker after it.

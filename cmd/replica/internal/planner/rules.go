@@ -94,13 +94,10 @@ func eachContainsAny(values, texts []string) bool {
 	})
 }
 
-// selectorDifferences names the fields with selectors that treat a request differently in two traces.
-func selectorDifferences(a, b requestTrace) (out []string) {
+// selectorDifferences names the fields with selectors that treat a request differently in two answers.
+func selectorDifferences(a, b explain.Answer) (out []string) {
 	for _, field := range []string{fieldRateLimits, fieldRules, fieldSkipAuthn} {
-		differs := !slices.Equal(effectsOf(a.Answer, field), effectsOf(b.Answer, field))
-		// The effects of rate limits are display texts, which can differ for equal limits. So require that the specs
-		// differ too.
-		if differs && (field != fieldRateLimits || !specifySameValue(a, b, field)) {
+		if !slices.Equal(effectsOf(a, field), effectsOf(b, field)) {
 			out = append(out, field)
 		}
 	}

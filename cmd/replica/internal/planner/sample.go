@@ -76,7 +76,7 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 // or rate limits treat the request differently after the change, it is grouped only with requests for the same path.
 func (c *comparison) listSample(request plan.Request, path string, before, after requestTrace) {
 	c.result.Counts.Compared++
-	if len(selectorDifferences(before, after)) == 0 {
+	if len(selectorDifferences(before.Answer, after.Answer)) == 0 {
 		path = ""
 	}
 	if settings, differs := differences(before, after); differs {
