@@ -175,7 +175,8 @@ func (f *readerPlanner) chooseStandbys() {
 	// reads all clusters. If the leader does not, the list holds "" instead, so the count below is the same in both
 	// cases.
 	otherReaders := func(cluster string) []string {
-		return slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(f.nextReaders[cluster].owners), f.view.leaderReadingAll))))
+		return slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(f.nextReaders[cluster].owners),
+			f.view.leaderReadingAll))))
 	}
 	for _, cluster := range f.clusters {
 		c := f.nextReaders[cluster]
@@ -309,5 +310,6 @@ func (p *planner) strays(r store.Shard) bool {
 // cluster.
 func (p *planner) wouldWait(r store.Shard, session string) bool {
 	_, crewed := p.view.crews[r.Cluster]
-	return crewed && p.view.hasReadCluster[ReplicaOf(r.Owner)][r.Cluster] && !p.view.hasReadCluster[ReplicaOf(session)][r.Cluster]
+	return crewed && p.view.hasReadCluster[ReplicaOf(r.Owner)][r.Cluster] &&
+		!p.view.hasReadCluster[ReplicaOf(session)][r.Cluster]
 }

@@ -71,8 +71,9 @@ func (l *Leader) addCrews(v *View, live map[string]Heartbeat) {
 		l.setReaderAssignments(nil)
 		return
 	}
-	c := crewView{crews: map[string]crew{}, hasReadCluster: map[string]map[string]bool{}, frozenClusters: map[string]bool{},
-		steady: v.MayMove && len(live) >= len(l.Members())}
+	c := crewView{crews: map[string]crew{}, hasReadCluster: map[string]map[string]bool{},
+		frozenClusters: map[string]bool{},
+		steady:         v.MayMove && len(live) >= len(l.Members())}
 	if l.Store.Level() < format.Writers {
 		c.leaderReadingAll = ReplicaOf(l.Session)
 	}

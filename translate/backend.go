@@ -162,7 +162,7 @@ func compileBackend(v *view, k record.Key) compiled {
 }
 
 // compileService compiles the Envoy cluster of a (service, port, consumer). The record is marked Missing if the port
-// does not exist. The serviceFields that apply are added to the entries of policies.
+// does not exist. The serviceOnlyFields that apply are added to the entries of policies.
 func compileService(v *view, k record.Key, policies []record.Attached) compiled {
 	out := record.Backend{Name: record.ClusterName(k), Policies: policies}
 	port, consumer, ok := findPort(v, k)

@@ -27,7 +27,8 @@ func (r *ruleCompiler) restrictsAccess() bool {
 	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil }) ||
 		slices.ContainsFunc(r.rule.BackendRefs, func(b gatewayv1.HTTPBackendRef) bool { return weight(b.Weight) > 0 })
 	return !leads || r.policies.missingSections[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
-		slices.ContainsFunc(r.policies.accessByRule[r.index], func(a appliedPolicy) bool { return r.view.mayDeny(a.Policy) })
+		slices.ContainsFunc(r.policies.accessByRule[r.index],
+			func(a appliedPolicy) bool { return r.view.mayDeny(a.Policy) })
 }
 
 // filtersOf returns the filters of a rule and of its backends.
@@ -97,7 +98,8 @@ type missingSectionProblem struct {
 //
 // A rule or listener without its own AccessPolicy fails closed while some AccessPolicy has a sectionName that is not in
 // that list. It may be what that policy was meant to protect, under a new name.
-func (v *view) findMissingSection(all attach.Candidates, target attach.Target, sections []string) *missingSectionProblem {
+func (v *view) findMissingSection(all attach.Candidates, target attach.Target,
+	sections []string) *missingSectionProblem {
 	if !v.checksMissingSections(target) || target.Section != "" && v.enforcedPolicies(all).Winner(target) != nil {
 		return nil
 	}

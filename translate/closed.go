@@ -55,11 +55,13 @@ func closed(value any, all bool, why string) compiled {
 			// Refuse ListenerSets: their records do not include the Gateway's policy, so they would be unprotected.
 			r.AllowedListeners = nil
 		}
-		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforcedProblem(r.Problems, why)
+		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why),
+			withNotEnforcedProblem(r.Problems, why)
 		r.Policies, r.Access = nil, ""
 		return compiled{value: r, refs: refsOfGateway(r)}
 	case record.ListenerSet:
-		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why), withNotEnforcedProblem(r.Problems, why)
+		r.Listeners, r.Problems = failClosedListeners(r.Listeners, r.Policies, all, why),
+			withNotEnforcedProblem(r.Problems, why)
 		r.Policies, r.Access = nil, ""
 		return compiled{value: r, refs: refsOfSet(r)}
 	}

@@ -17,7 +17,8 @@ type ungrantedRefRemover struct {
 	revoked bool
 }
 
-// withoutUngrantedRefs returns an earlier content of a Gateway or a ListenerSet without the references that are no longer
+// withoutUngrantedRefs returns an earlier content of a Gateway or a ListenerSet without the references that are no
+// longer
 // allowed. It returns the zero value if all references are still allowed.
 func withoutUngrantedRefs(v *view, kind record.Kind, earlier record.Content) (out compiled) {
 	r := &ungrantedRefRemover{view: v}

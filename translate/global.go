@@ -30,7 +30,8 @@ const (
 	maxGlobalPolicyBytes = 128 << 10
 )
 
-// addCompiledGlobalPolicy adds the compiled form of a global policy to its record, or the problem that prevents compiling it.
+// addCompiledGlobalPolicy adds the compiled form of a global policy to its record, or the problem that prevents
+// compiling it.
 func addCompiledGlobalPolicy(v *view, p *attach.Policy, out *record.Policy) {
 	g := v.compileAccess(p).Guard
 	if specOf[policyv1.AccessPolicySpec](p).Global == nil {
@@ -88,7 +89,8 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 	return out, err
 }
 
-// validateGlobalSpec repeats the validation rules of the CRD, because a cluster may have a different version of the CRD.
+// validateGlobalSpec repeats the validation rules of the CRD, because a cluster may have a different version of the
+// CRD.
 func validateGlobalSpec(spec *policyv1.AccessPolicySpec) error {
 	takesAll := func(r policyv1.AccessRule) bool { return r.Match == nil }
 	switch {

@@ -70,8 +70,9 @@ func (r *ruleCompiler) readHeaderModifier(f *gatewayv1.HTTPHeaderFilter, in envo
 			return headerOps{}, err
 		}
 		if in.Keeps(name) && r.view.c.cfg.Allows(format.OwnHeaders) {
-			r.noteIneffectiveHeaderChange(fmt.Sprintf("header %q cannot be removed, because the proxy writes it afterwards: take it "+
-				"out of the filter", name))
+			r.noteIneffectiveHeaderChange(fmt.Sprintf(
+				"header %q cannot be removed, because the proxy writes it afterwards: take it "+
+					"out of the filter", name))
 		}
 	}
 	if in == envoy.Response {

@@ -34,8 +34,9 @@ func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Names
 	invalidNameReason string) (referent, *record.Problem) {
 	to := referent{v.c.cfg.Cluster, cmp.Or(string(value(namespace)), from.Namespace), string(name)}
 	if !isName(to.namespace) || !isName(to.name) {
-		return referent{}, new(unresolved(invalidNameReason, fmt.Sprintf("no %s can have the name %q in namespace %q: correct "+
-			"the reference", kind, to.name, to.namespace)))
+		return referent{}, new(unresolved(invalidNameReason,
+			fmt.Sprintf("no %s can have the name %q in namespace %q: correct "+
+				"the reference", kind, to.name, to.namespace)))
 	}
 	if !v.granted(from.Kind, from.Namespace, kind, to.namespace, to.name) {
 		p := unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+

@@ -27,7 +27,7 @@ type routeSpec struct {
 	regexes   regexBudget
 	reported  regexBudget // of its reporting policies
 	ownPaths  []string    // of policies, for which a rule has a match
-	bodies    int         // see takeRoom
+	bodies    int         // see reserveBodyBytes
 }
 
 // compileRoute compiles a route, once for all its parents.

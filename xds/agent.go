@@ -166,7 +166,8 @@ func (s *stream) planAgent(now time.Time) {
 	if link.lagSince.IsZero() || link.replicaWasBehind && !s.behind() {
 		link.lagSince = now
 	}
-	link.floor, link.replicaWasBehind, link.lacksCredentials = noFloor, s.behind(), link.credentialsAddedSeq.Load() < secrets.credentials
+	link.floor, link.replicaWasBehind, link.lacksCredentials = noFloor, s.behind(),
+		link.credentialsAddedSeq.Load() < secrets.credentials
 	if acked == 0 || !secrets.since(acked, func(c change) {
 		if resource.IsCredentials(secrets.items[c.id].name) {
 			link.floor = min(link.floor, c.floor)
@@ -190,7 +191,8 @@ func (s *stream) handOverIfAgentLost(now time.Time) {
 		s.wakeAt(end)
 	} else if !s.srv.cfg.Stays(s.id) {
 		s.agent.isLost = true
-		s.end(s.srv.referToOtherReplica(s.grpc.Context(), s.id, Referral{Reason: "the agent beside Envoy has lost this one"}))
+		s.end(s.srv.referToOtherReplica(s.grpc.Context(), s.id,
+			Referral{Reason: "the agent beside Envoy has lost this one"}))
 	}
 }
 

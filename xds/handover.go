@@ -28,7 +28,8 @@ type Referral struct {
 const (
 	// bounds of how long a returning proxy is served before it must search again
 	minStayDuration, maxStayDuration = 8 * time.Second, 5 * time.Minute
-	// replicaSearchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It is
+	// replicaSearchTimeout is the time after which a proxy that has not come back is assumed to be served elsewhere. It
+	// is
 	// long enough for Envoy to try six other replicas without success, including timeouts and backoff.
 	replicaSearchTimeout = 30 * time.Second
 	// referralCloseDelay gives a stream's final status time to reach the proxy before the connection is closed.
@@ -78,7 +79,8 @@ func (h *handover) shouldEndStream(key proxyKey, r Referral, now time.Time) bool
 	defer h.mu.Unlock()
 	s := h.searchOf(key)
 	again := s.stayDuration > 0 && r.Patience <= s.maxPatience
-	if !s.startedAt.IsZero() && now.Sub(s.lastSeen) < replicaSearchTimeout || again && now.Sub(s.lastSeen) < s.stayDuration {
+	if !s.startedAt.IsZero() && now.Sub(s.lastSeen) < replicaSearchTimeout || again &&
+		now.Sub(s.lastSeen) < s.stayDuration {
 		return false
 	}
 	s.startedAt, s.lastSeen, s.isRepeat = now, now, again
@@ -150,7 +152,8 @@ func (s *Server) Shed(n int) int {
 	slices.SortFunc(all, func(a, b *stream) int { return a.reporter.start.Compare(b.reporter.start) })
 	all = all[:min(n, len(all))]
 	for _, st := range all {
-		st.end(s.referToOtherReplica(st.grpc.Context(), st.id, Referral{Reason: "this one has more than its share of proxies"}))
+		st.end(s.referToOtherReplica(st.grpc.Context(), st.id,
+			Referral{Reason: "this one has more than its share of proxies"}))
 	}
 	return len(all)
 }
@@ -187,7 +190,8 @@ func (s *stream) vet(r *request) error {
 	return nil
 }
 
-// referToOtherReplica returns the error that sends a proxy to another replica. It also closes the connection shortly afterwards,
+// referToOtherReplica returns the error that sends a proxy to another replica. It also closes the connection shortly
+// afterwards,
 // because behind a load balancer only a new connection can reach another replica.
 func (s *Server) referToOtherReplica(ctx context.Context, id Identity, r Referral) error {
 	s.stats.referrals.Add(1)

@@ -98,7 +98,8 @@ func (s *stream) hold(unknown bool) {
 }
 
 // retryUntilCaughtUp calls wait until it succeeds or ctx ends. wait fails while there is no leader.
-func retryUntilCaughtUp(ctx context.Context, wait func(context.Context, string) error, fleet string, retry time.Duration,
+func retryUntilCaughtUp(ctx context.Context, wait func(context.Context, string) error, fleet string,
+	retry time.Duration,
 	log *slog.Logger) {
 	for try := 0; ctx.Err() == nil; try++ {
 		err := wait(ctx, fleet)

@@ -119,6 +119,7 @@ func (p *pace) pauseAfter(r *response, now time.Time) {
 		p.ackDurations = map[uint32]time.Duration{}
 	}
 	id, took := r.items[0].id, now.Sub(r.sent)
-	p.nextUnscopedRoutesAt = later(p.nextUnscopedRoutesAt, now.Add(min(unscopedRoutePauseFactor*min(took, p.ackDurations[id]), maxUnscopedRoutePause)))
+	p.nextUnscopedRoutesAt = later(p.nextUnscopedRoutesAt,
+		now.Add(min(unscopedRoutePauseFactor*min(took, p.ackDurations[id]), maxUnscopedRoutePause)))
 	p.ackDurations[id] = took
 }

@@ -18,7 +18,8 @@ type rawSocket struct {
 	read, write socketTransfer
 }
 
-// socketTransfer is the state of the read or write in progress. It is kept in a field, because a closure would allocate on
+// socketTransfer is the state of the read or write in progress. It is kept in a field, because a closure would allocate
+// on
 // every call.
 type socketTransfer struct {
 	buf       []byte

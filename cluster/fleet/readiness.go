@@ -26,7 +26,8 @@ func isRolledOut(workload Object) bool {
 		isHealthy(workload)
 }
 
-// podStartTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout keeps
+// podStartTimeout is how long a pod may take to become ready before the rollout is reported as Stopped. The rollout
+// keeps
 // waiting for the pod after the timeout.
 const podStartTimeout = 5 * time.Minute
 

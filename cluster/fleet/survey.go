@@ -87,7 +87,8 @@ func (p *Provisioner) Grant(t Turn) {
 	}
 }
 
-// currentRolloutState returns the rollout state that a fleet keeps until the rollout updates it. workload is nil for a new
+// currentRolloutState returns the rollout state that a fleet keeps until the rollout updates it. workload is nil for a
+// new
 // fleet.
 func (p *Provisioner) currentRolloutState(g Gateway, workload Object) mark {
 	start := cmp.Or(p.turn.Load().Start, p.Install.target(Gateway{}))

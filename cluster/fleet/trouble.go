@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// kubernetesReportPrefix starts each message that quotes a Kubernetes condition or event about one of a fleet's objects.
+// kubernetesReportPrefix starts each message that quotes a Kubernetes condition or event about one of a fleet's
+// objects.
 const kubernetesReportPrefix = "Kubernetes reports for "
 
 // addTrouble records in the State why the fleet's pods or load balancers do not come up. While the Gateway has no
@@ -153,5 +154,6 @@ func formatReport(about Object, cause map[string]any) string {
 	words := strings.FieldsFunc(text(cause["reason"])+": "+text(cause["message"]),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	line := []rune(strings.TrimSuffix(strings.Join(words, " "), ":"))
-	return kubernetesReportPrefix + about.Kind() + " " + about.Name() + ": " + string(line[:min(len(line), maxReportLength)])
+	return kubernetesReportPrefix + about.Kind() + " " + about.Name() + ": " + string(line[:min(len(line),
+		maxReportLength)])
 }

@@ -61,7 +61,8 @@ func (g *Group) Confirmed() (index uint64, at time.Time) {
 // skipped is a range of committed log entries that the store never applies: the indices in (from, to].
 type skipped struct{ from, to uint64 }
 
-// storeIndexForCommit returns the store's applied index once the store has all committed entries up to commit. The result can
+// storeIndexForCommit returns the store's applied index once the store has all committed entries up to commit. The
+// result can
 // be lower than commit, because the store never applies Raft's no-op and barrier entries.
 func (g *Group) storeIndexForCommit(commit uint64) uint64 {
 	if commit > g.raft.CommitIndex() { // The local log may still have uncommitted entries at these indices.

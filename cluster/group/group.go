@@ -62,7 +62,7 @@ type Group struct {
 	examined examined // used only by examineRunning
 
 	loans   sync.Map                // the file of the last copy for each borrower; see handleLend
-	skipped atomic.Pointer[skipped] // see lastForStore
+	skipped atomic.Pointer[skipped] // see storeIndexForCommit
 	age     atomic.Int64            // see ReportAge
 
 	leading      atomic.Bool

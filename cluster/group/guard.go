@@ -58,7 +58,8 @@ func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
 	}
 }
 
-// vouchedFor returns m, but without the commit index if no majority has answered within maxTimeSinceQuorumContact. Another leader
+// vouchedFor returns m, but without the commit index if no majority has answered within maxTimeSinceQuorumContact.
+// Another leader
 // may have committed more entries by now, and the follower would wrongly consider itself up to date; see
 // confirmedCommit.
 func (g *guard) vouchedFor(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {

@@ -47,7 +47,8 @@ func readJSON(file string, v any) error {
 	if err := json.Unmarshal(raw, v); err != nil {
 		return fmt.Errorf("%w: %s: %v: %s", ErrDamaged, file, err, rejoinAdvice)
 	}
-	if at := bytes.LastIndex(raw, []byte(checksumFieldPrefix)); at >= 0 && !bytes.HasPrefix(raw[at:], checksumOf(raw[:at])) {
+	if at := bytes.LastIndex(raw, []byte(checksumFieldPrefix)); at >= 0 &&
+		!bytes.HasPrefix(raw[at:], checksumOf(raw[:at])) {
 		return fmt.Errorf("%w: %s: %s", errChecksum, file, rejoinAdvice)
 	}
 	return nil

@@ -10,7 +10,8 @@ import (
 // heartbeatsPerTimeout is how many heartbeats a leader sends within Config.Heartbeat.
 const heartbeatsPerTimeout = 4
 
-// heartbeatPacer aligns Raft's heartbeats with the intervals of Tick. Raft sends heartbeats at random times, and each heartbeat
+// heartbeatPacer aligns Raft's heartbeats with the intervals of Tick. Raft sends heartbeats at random times, and each
+// heartbeat
 // would otherwise wake two idle processes.
 type heartbeatPacer struct {
 	interval      time.Duration

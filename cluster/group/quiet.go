@@ -60,7 +60,8 @@ func (a *followerAnswers) hasQuorumSince(leader raft.ServerID, servers []raft.Se
 	return confirmed >= majority(voters)
 }
 
-// timeSinceQuorumContact returns the shortest period, ending now, in which a majority of the voters has answered. The leader counts
+// timeSinceQuorumContact returns the shortest period, ending now, in which a majority of the voters has answered. The
+// leader counts
 // toward the majority.
 func (a *followerAnswers) timeSinceQuorumContact(leader raft.ServerID, servers []raft.Server) time.Duration {
 	var ages []time.Duration

@@ -120,7 +120,8 @@ func (g *Group) examineRunning(hasLeader bool) {
 		return
 	}
 	now := examined{g.cfg.Store.Applied(), g.raft.LastIndex(), isMarked(g.cfg.Dir, storeMarkFile)}
-	if g.remains.Load() == nil || now.storeMarkedDamaged != g.examined.storeMarkedDamaged || !hasLeader && now != g.examined {
+	if g.remains.Load() == nil || now.storeMarkedDamaged != g.examined.storeMarkedDamaged || !hasLeader &&
+		now != g.examined {
 		g.examined = now
 		g.remains.Store(g.cfg.examineDisk(g.dir, g.wal))
 	}

@@ -14,9 +14,9 @@ import (
 var corrections = map[string][]string{
 	"github.com/hashicorp/raft v1.7.3": {
 		"guard.emptyIfDeposed: a deposed leader sends entries and a commit index that it read after its term",
-		"guard.passHeartbeat: heartbeats change the term and the role beside the main loop",
+		"guard.dispatchHeartbeat: heartbeats change the term and the role beside the main loop",
 		"lastCovered: a follower commits up to the end of its own log",
-		"voterFor: a candidate that became a voter unseen gets no vote",
+		"voterIDFor: a candidate that became a voter unseen gets no vote",
 		"errNoMember: an error with certain words counts as a granted pre-vote",
 		"stream.transport: pipelined entries deadlock, so only one request may be in flight",
 		"notifier: the commit index is sent only every CommitTimeout, and a failure pauses entries for up to 10 s",

@@ -17,7 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-// bindingDeletionTimeout is how long to wait for an uninstall to delete the bindings after it has deleted the StatefulSet.
+// bindingDeletionTimeout is how long to wait for an uninstall to delete the bindings after it has deleted the
+// StatefulSet.
 const bindingDeletionTimeout = 10 * time.Second
 
 // installedAnnotation is an annotation that the Helm chart sets on the ClusterRoleBinding releaseName during each

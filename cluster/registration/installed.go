@@ -17,7 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 )
 
-// installationBindingName names a ClusterRoleBinding that exists only where Fleetgate is installed. Its subject reveals the
+// installationBindingName names a ClusterRoleBinding that exists only where Fleetgate is installed. Its subject reveals
+// the
 // installation's namespace. Searching all namespaces instead could find a tenant's fake installation, which would then
 // receive users' tokens.
 const installationBindingName = "fleetgate-hold"
@@ -47,7 +48,8 @@ func (p *Person) InstalledIn(ctx context.Context) (string, error) {
 	return Namespace, nil
 }
 
-// statefulSetNamespace returns the namespace of one of Fleetgate's StatefulSets. Only the control plane's StatefulSet can be
+// statefulSetNamespace returns the namespace of one of Fleetgate's StatefulSets. Only the control plane's StatefulSet
+// can be
 // outside the default namespace.
 func (p *Person) statefulSetNamespace(ctx context.Context, statefulSet string) (string, error) {
 	if statefulSet != account {

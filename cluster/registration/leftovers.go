@@ -200,13 +200,15 @@ func (p *Person) ownBindings(ctx context.Context) (own []unstructured.Unstructur
 			return nil, err
 		}
 		own = append(own, slices.DeleteFunc(all.Items, func(b unstructured.Unstructured) bool {
-			return accountNamespace(&b) == "" || b.GetDeletionTimestamp() != nil || !ownBindingNamePattern.MatchString(b.GetName())
+			return accountNamespace(&b) == "" || b.GetDeletionTimestamp() != nil ||
+				!ownBindingNamePattern.MatchString(b.GetName())
 		})...)
 	}
 	return own, nil
 }
 
-// ownBindingNamePattern matches the names of Fleetgate's bindings. It is strict, because a tenant could give a binding a name
+// ownBindingNamePattern matches the names of Fleetgate's bindings. It is strict, because a tenant could give a binding
+// a name
 // that is unsafe in a shell command.
 var ownBindingNamePattern = regexp.MustCompile(`^fleetgate[-a-z0-9.]*$`)
 

@@ -54,7 +54,8 @@ func (c upgraded) findsLeftovers() {
 				Namespace(b.GetNamespace()).Delete(c.Context(), b.GetName(), metav1.DeleteOptions{}))
 		}
 	}
-	if found := leftovers(); len(Failed(found)) > 0 || !strings.Contains(fmt.Sprint(found), " "+finalizerCleanupBindingName) {
+	if found := leftovers(); len(Failed(found)) > 0 || !strings.Contains(fmt.Sprint(found),
+		" "+finalizerCleanupBindingName) {
 		c.Errorf("after an uninstall: %v", found)
 	}
 

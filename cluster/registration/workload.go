@@ -101,7 +101,8 @@ func (w Workload) adaptStatefulSet(o *unstructured.Unstructured) (err error) {
 
 // setConvertedList converts each of the values, and stores the results as a list under the given field of the map. It
 // does nothing if there are no values.
-func setConvertedList(object map[string]any, field string, values []string, convert func(string) (map[string]any, error)) error {
+func setConvertedList(object map[string]any, field string, values []string,
+	convert func(string) (map[string]any, error)) error {
 	var list []any
 	for _, v := range values {
 		item, err := convert(v)

@@ -31,7 +31,7 @@ var seededShards = []seeded.Fault{
 // seededServing are defects of serving proxies.
 var seededServing = []seeded.Fault{
 	{Name: "a new group takes what it has not read yet from proxies", File: "cmd/replica/internal/serving/complete.go",
-		Right: "	return p.completeness.fleetDone(cluster, fleet)\n",
+		Right: "	return p.completeness.fleetCompleteChan(cluster, fleet)\n",
 		Wrong: "	_ = cluster\n	return nil\n"},
 	{Name: "endpoints are sent while the log is replayed", File: "xds/hold.go",
 		Right: "case it.fresh > sub.began && !doubted:",
@@ -53,8 +53,8 @@ var seededLasting = []seeded.Fault{
 		Right: "since[s][c], unread[s][c] = at, true",
 		Wrong: "since[s][c] = at"},
 	{Name: "proxies stay with a replica that is behind", File: "xds/handover.go",
-		Right: "s.handover.sendsOn(",
-		Wrong: "false && s.handover.sendsOn("},
+		Right: "s.handover.shouldEndStream(",
+		Wrong: "false && s.handover.shouldEndStream("},
 	{Name: "a new proxy takes what the first replica has", File: "xds/handover.go",
 		Right: "	if r.Reason == \"\" {\n		return false\n",
 		Wrong: "	if r.Reason == \"\" || true {\n		return false\n"},

@@ -150,7 +150,8 @@ func (s *Store) Prepare(entries []Entry) {
 			return
 		}
 		c, err := DecodeCommand(e.Data)
-		if err == nil && c.Put != nil && slices.ContainsFunc(c.Put.Ops, func(op Op) bool { return !canApplyWithoutIndex(op) }) {
+		if err == nil && c.Put != nil && slices.ContainsFunc(c.Put.Ops,
+			func(op Op) bool { return !canApplyWithoutIndex(op) }) {
 			s.needIndex(c.Put.Ops[0].Key.Cluster)
 		}
 	}

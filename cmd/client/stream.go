@@ -42,7 +42,8 @@ func (c *Client) Stream(ctx context.Context, path, contentType string, send func
 	return nil, errors.Join(errs...)
 }
 
-func postStreamedBody(ctx context.Context, client *http.Client, url string, header http.Header, send func(io.Writer) error) (
+func postStreamedBody(ctx context.Context, client *http.Client, url string, header http.Header,
+	send func(io.Writer) error) (
 	*http.Response, error) {
 	body, w := io.Pipe()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, body)

@@ -122,7 +122,8 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 	_ = root.RegisterFlagCompletionFunc("context", contexts)
 }
 
-// commandsWithoutFlagCompletion lists the commands whose --cluster, --namespace and --gateway flags do not name objects known to the
+// commandsWithoutFlagCompletion lists the commands whose --cluster, --namespace and --gateway flags do not name objects
+// known to the
 // replicas.
 var commandsWithoutFlagCompletion = []string{"serve", "recover", "replica remove", "proxy run", "translate", "convert"}
 

@@ -195,7 +195,8 @@ func (f *convertFlags) writeReport(result *convert.Result) (err error) {
 	return atomicfile.Write(f.report, text.Bytes(), 0o644)
 }
 
-// newConversionProgressPrinter returns a function that prints a progress line every two seconds, so a short conversion prints
+// newConversionProgressPrinter returns a function that prints a progress line every two seconds, so a short conversion
+// prints
 // none. It returns nil if stderr is redirected to a file, where the user wants to keep only the overview.
 func newConversionProgressPrinter(t terminal) convert.Progress {
 	if file, ok := escape.Exact(t.err).(*os.File); ok && !term.IsTerminal(int(file.Fd())) {

@@ -62,7 +62,8 @@ func (a *replicaClient) fallsBack() bool {
 	return a.useContextIfInstalled(ctx, current)
 }
 
-// useContextIfInstalled selects the current context if Fleetgate is installed there. It tells the user the outcome either way.
+// useContextIfInstalled selects the current context if Fleetgate is installed there. It tells the user the outcome
+// either way.
 func (a *replicaClient) useContextIfInstalled(ctx context.Context, current string) bool {
 	if _, err := a.locate(ctx).Transport(ctx, true); err != nil {
 		a.notice("the current context, %s, is not used: %v", current, err)

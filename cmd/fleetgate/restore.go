@@ -221,7 +221,8 @@ func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	return nil
 }
 
-// retryWithNewConnection calls try every two seconds until it succeeds, a replica refuses, or ctx ends. Each call uses a new
+// retryWithNewConnection calls try every two seconds until it succeeds, a replica refuses, or ctx ends. Each call uses
+// a new
 // connection, because replicas come and go while an installation starts.
 func (a *replicaClient) retryWithNewConnection(ctx context.Context, try func() error) (last error) {
 	for {

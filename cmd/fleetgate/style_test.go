@@ -19,15 +19,15 @@ import (
 
 // textReaders lists the functions that may read a message or the text of an error, each with its reason.
 var textReaders = map[string]string{
-	"cluster/group/internal/peer.speaksFirstRelease": "crypto/tls does not export the type of its alerts",
-	"cluster/kubeclient.unknownField":                "the YAML library has no type for an unknown field",
-	"cluster/member/kube.cacheInitializes":           "only the API server's text tells this 429 from others",
-	"cluster/member/kube.failedToDial":               "client-go does not wrap all errors of the dialer",
-	"cluster/member/manifest.breaksPattern":          "Kubernetes has one type for all invalid values",
-	"cluster/member/manifest.mismatchedTypes":        "Kubernetes names the types only in its text",
-	"cluster/member/manifest.syntaxFault":            "the YAML library has no types for its errors",
-	"cluster/member/manifest.wording":                "it rewords the texts of Kubernetes' validation",
-	"cmd/fleetgate.isCobraUsage":                     "cobra has no types for its errors",
+	"cluster/group/internal/peer.isFirstReleaseError": "crypto/tls does not export the type of its alerts",
+	"cluster/kubeclient.unknownField":                 "the YAML library has no type for an unknown field",
+	"cluster/member/kube.cacheInitializes":            "only the API server's text tells this 429 from others",
+	"cluster/member/kube.failedToDial":                "client-go does not wrap all errors of the dialer",
+	"cluster/member/manifest.breaksPattern":           "Kubernetes has one type for all invalid values",
+	"cluster/member/manifest.mismatchedTypes":         "Kubernetes names the types only in its text",
+	"cluster/member/manifest.syntaxFault":             "the YAML library has no types for its errors",
+	"cluster/member/manifest.wording":                 "it rewords the texts of Kubernetes' validation",
+	"cmd/fleetgate.isCobraUsage":                      "cobra has no types for its errors",
 
 	"cluster/group.IsUnknownCall": "released replicas send only this text, and a mixed group must recognize it",
 	"cluster/group.backWithOwner": "releases have stored only this text on their volumes",

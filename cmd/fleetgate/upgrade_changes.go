@@ -19,9 +19,10 @@ const upgradeChangesTimeout = time.Minute
 
 // errUpgradeChangesUnknown means that the replicas run an older release than this program, so they cannot list the
 // objects whose behaviour this release changes.
-var errUpgradeChangesUnknown = errors.New("the objects that this release answers differently can be named once all replicas " +
-	"run it: run fleetgate check again then. The changes wait for fleetgate upgrade finish; the manual lists the " +
-	"changes that come at once")
+var errUpgradeChangesUnknown = errors.New(
+	"the objects that this release answers differently can be named once all replicas " +
+		"run it: run fleetgate check again then. The changes wait for fleetgate upgrade finish; the manual lists the " +
+		"changes that come at once")
 
 // fetchUpgradeChanges returns the changes in behaviour that finishing the upgrade causes for the objects of all member
 // clusters.
@@ -58,7 +59,8 @@ func (a *replicaClient) pendingUpgradeChanges(ctx context.Context, f api.Format,
 	return changes, err
 }
 
-// checkUpgradeChanges returns the `fleetgate check` result for the changes that `upgrade finish` will activate. The changes do
+// checkUpgradeChanges returns the `fleetgate check` result for the changes that `upgrade finish` will activate. The
+// changes do
 // not block an upgrade, so the check fails only if the replicas do not respond.
 func checkUpgradeChanges(changes []api.ComingChange, err error) api.CheckPoint {
 	const what = "upgrade finish"

@@ -77,7 +77,8 @@ func (r *readiness) recordProbe(ready bool, created time.Time) {
 func (r *readiness) wasRecentlyReady(now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return now.Sub(r.readyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() && r.socketCreatedAt.Equal(r.readSocketCreationTime())
+	return now.Sub(r.readyAt) < maxBusyTime && !r.socketCreatedAt.IsZero() &&
+		r.socketCreatedAt.Equal(r.readSocketCreationTime())
 }
 
 func (r *readiness) readSocketCreationTime() time.Time {

@@ -59,7 +59,8 @@ func (in *inputs) addStandIns() error {
 	return nil
 }
 
-// refersToMissingObject reports whether a reference names an object that the manifests do not declare, and whose kind can have a
+// refersToMissingObject reports whether a reference names an object that the manifests do not declare, and whose kind
+// can have a
 // stand-in.
 func (in *inputs) refersToMissingObject(r reference) bool {
 	if r.Kind == "ServiceImport" && in.declared[member.Ref{Kind: "ServiceExport", Namespace: r.Namespace,

@@ -73,7 +73,8 @@ func (t *Translation) audit(in *inputs) []member.Problem {
 	for _, s := range in.Deferred {
 		// Kinds that can have stand-ins are reported at the references to them.
 		if _, usable := apiGroupByStandInKind[s.Ref.Kind]; !usable {
-			a.addUnchecked(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "", Unchecked{Reason: reasonNotRendered, Message: s.Why})
+			a.addUnchecked(cmp.Or(s.Problems[0].Object, s.Problems[0].File), "",
+				Unchecked{Reason: reasonNotRendered, Message: s.Why})
 		}
 	}
 	for _, u := range in.Unrendered {
@@ -182,7 +183,8 @@ func (a *auditor) auditParents(ref member.Ref) {
 		}
 	}
 	if len(said) == 0 && !a.checked[ref.String()] {
-		a.addUnchecked(ref.String(), "", Unchecked{Reason: reasonNoParent, Message: "no Gateway serves it: name one as its parent"})
+		a.addUnchecked(ref.String(), "", Unchecked{Reason: reasonNoParent,
+			Message: "no Gateway serves it: name one as its parent"})
 	}
 	a.belongsToOtherController[ref], a.mayHaveOwnGateway = foreign, a.mayHaveOwnGateway || !foreign && len(parents) > 0
 	for _, r := range withRole(a.references[ref], roleDependency) {
@@ -209,7 +211,8 @@ func (a *auditor) pruneMissingParents() {
 // isForeignPolicy reports whether a policy with the given references affects only the traffic of other controllers.
 func (a *auditor) isForeignPolicy(all []reference) bool {
 	named := slices.Concat(withRole(all, roleTarget), withRole(all, roleParent))
-	if len(named) > 0 && !slices.ContainsFunc(named, func(r reference) bool { return !a.belongsToOtherController[r.Ref] }) {
+	if len(named) > 0 && !slices.ContainsFunc(named,
+		func(r reference) bool { return !a.belongsToOtherController[r.Ref] }) {
 		return true
 	}
 	return !a.mayHaveOwnGateway && a.hasForeignGateway

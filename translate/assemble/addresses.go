@@ -50,8 +50,9 @@ func addressingOf(l live, cur *decoded) (out addressing) {
 	for _, p := range r.Problems {
 		switch p.Reason {
 		case record.ReasonAddressesUnknown:
-			out.clientAddressUnknown, out.whyUnreliable = true, invalid("the addresses of clients are unknown, so all requests "+
-				"are denied")
+			out.clientAddressUnknown, out.whyUnreliable = true,
+				invalid("the addresses of clients are unknown, so all requests "+
+					"are denied")
 		case record.ReasonAddressesAssumed:
 			out.whyUnreliable = invalid("it finds the addresses of clients as the last valid ones said")
 		}

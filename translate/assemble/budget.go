@@ -18,7 +18,8 @@ import (
 // So each namespace has a regex budget for each host, which goes to its oldest routes first. A route that does not fit
 // is not served. Only its matches that restrict access remain, and they respond with 500.
 
-// maxRegexScansPerHost is the regex budget of one namespace on one host, in multiples of scan.FullScan. The same limit
+// maxRegexScansPerHost is the regex budget of one namespace on one host, in multiples of scan.FullScanCost. The same
+// limit
 // applies separately to the expression of each rewrite. Rewrites are not summed, because a request runs at most one.
 const maxRegexScansPerHost = 256
 

@@ -173,7 +173,8 @@ func (p *port) fallsBackToTLS(hostname string) bool {
 // claimHostnames reserves a route's matches for each parentRef that selects no listener. It reserves them on the
 // listeners that the parentRef may have meant (see fallbackListeners). It skips the listeners in bound, which already
 // accept the route.
-func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*listener, namespaceLabels map[string]string) {
+func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*listener,
+	namespaceLabels map[string]string) {
 	for i := 0; a.gateway.applies(format.Claims) && i < len(a.outcomes); i++ {
 		all := a.gateway.fallbackListeners(k, r, a.outcomes[i], namespaceLabels)
 		if len(all) > 0 {
@@ -192,7 +193,8 @@ func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*list
 // a listener was renamed. They are the listeners that would accept the route if the parentRef had no sectionName and no
 // port. It returns nil for a route that does not restrict access. It also returns nil for a route without hostnames,
 // which gives too little information about its intended listener.
-func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome, namespaceLabels map[string]string) []*listener {
+func (g *gateway) fallbackListeners(k record.Key, r *record.Route, o outcome,
+	namespaceLabels map[string]string) []*listener {
 	if len(o.taken) > 0 || len(r.Hostnames) == 0 || !restrict.Any(r) {
 		return nil
 	}

@@ -28,7 +28,8 @@ type protocolCounts struct {
 
 type namespaceProtocol struct{ namespace, family string }
 
-// adjustForListener adds a listener to the counts if more is 1, and removes it if more is -1. It reads only the listener's record,
+// adjustForListener adds a listener to the counts if more is 1, and removes it if more is -1. It reads only the
+// listener's record,
 // so it can run before the listener is validated.
 func (b *protocolCounts) adjustForListener(l *listener, more int) {
 	_, _, refused := summary(l.Problems, string(gatewayv1.ListenerConditionAccepted))
@@ -98,7 +99,8 @@ func (g *gateway) updatePortProtocol(p *port) bool {
 	before := p.electedProtocolFamily
 	p.electedProtocolFamily = p.protocolUsage.winningProtocol(p.number)
 	return p.electedProtocolFamily == before ||
-		p.numWrongProtocol == 0 && (p.electedProtocolFamily == "" || p.first != nil && p.first.protocolFamily() == p.electedProtocolFamily)
+		p.numWrongProtocol == 0 && (p.electedProtocolFamily == "" || p.first != nil &&
+			p.first.protocolFamily() == p.electedProtocolFamily)
 }
 
 // markIfWrongProtocol marks a listener as conflicted if another protocol family has won its port.

@@ -172,7 +172,8 @@ func (s *State) findPolicyGap(g *gateway, policy record.Object, u policyUse, l l
 	return cmp.Or(g.gapInListeners(owner, policy, u.target.Section), g.gapInProtocols(owner, entries[at]))
 }
 
-// samePolicyVersion reports whether two lists of entries hold the same version of a policy, including the data that the policy
+// samePolicyVersion reports whether two lists of entries hold the same version of a policy, including the data that the
+// policy
 // takes from other objects.
 func samePolicyVersion(x, y []record.Attached) bool {
 	return slices.EqualFunc(x, y, func(a, b record.Attached) bool {

@@ -49,7 +49,8 @@ func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	x := &excerptBuilder{State: s, changedEntries: map[record.Key]*entry{}, included: map[record.Key]Change{}, visited: set{},
+	x := &excerptBuilder{State: s, changedEntries: map[record.Key]*entry{}, included: map[record.Key]Change{},
+		visited:  set{},
 		affected: set{}, statusMayChange: set{}, hosts: map[gatewayHost]bool{}, affectedHosts: map[gatewayHost]bool{},
 		routesWithHostsIncluded: set{}, wildcardMatches: map[record.Key]int{}}
 	for k, content := range newer {
@@ -65,8 +66,9 @@ func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 		return Excerpt{}, false
 	}
 	return Excerpt{Records: Records{config: s.config, changes: x.included, drains: s.drains, isExcerpt: true},
-		Changed: ofKind(slices.Collect(maps.Keys(x.affected)), record.KindRoute),
-		Exposed: slices.Collect(maps.Keys(x.statusMayChange)), hosts: x.hosts, fingerprints: s.hostFingerprints(x.hosts)}, true
+			Changed: ofKind(slices.Collect(maps.Keys(x.affected)), record.KindRoute),
+			Exposed: slices.Collect(maps.Keys(x.statusMayChange)), hosts: x.hosts, fingerprints: s.hostFingerprints(x.hosts)},
+		true
 }
 
 // Resembles reports whether a State that was assembled from the excerpt's records serves the excerpt's hosts in the
@@ -133,7 +135,8 @@ type excerptBuilder struct {
 	changeTooBroad          bool // the change affects more than an excerpt can cover
 }
 
-// entriesBeforeAndAfter returns the entries of a record before and after the change, omitting an entry that does not exist.
+// entriesBeforeAndAfter returns the entries of a record before and after the change, omitting an entry that does not
+// exist.
 func (x *excerptBuilder) entriesBeforeAndAfter(k record.Key) []*entry {
 	return filter([]*entry{x.entries[k], x.changedEntries[k]}, func(e *entry) bool { return e != nil })
 }
@@ -157,8 +160,9 @@ func (x *excerptBuilder) addAffected(k record.Key) {
 		x.forEachKey(x.spaces[space{k.Cluster, k.Namespace}].All(), x.addAffected)
 	case record.KindEndpoints, record.KindBackend:
 		_, service := k.BackendObject()
-		x.changeTooBroad = x.changeTooBroad || x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
-			Name: service}] != nil
+		x.changeTooBroad = x.changeTooBroad ||
+			x.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace, Kind: record.KindExport,
+				Name: service}] != nil
 		x.addAffected(backendKey(k))
 		x.forEachKey(x.referrers[k].All(), x.addAffected)
 	case record.KindSecret, record.KindTrust:
@@ -283,7 +287,8 @@ func (x *excerptBuilder) routesIn(at gatewayHost) iter.Seq[record.Key] {
 	}
 }
 
-// markStatusMayChange records that the change may affect a record's status. It reports whether the caller still has to add the
+// markStatusMayChange records that the change may affect a record's status. It reports whether the caller still has to
+// add the
 // status's dependencies.
 func (x *excerptBuilder) markStatusMayChange(k record.Key) bool {
 	_, done := x.statusMayChange[k]

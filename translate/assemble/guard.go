@@ -58,7 +58,8 @@ func sameAccessPolicy(a, b *record.Attached) bool {
 }
 
 func (p listenerPolicies) equal(q listenerPolicies) bool {
-	return p.restrictionsOutdated == q.restrictionsOutdated && slices.Equal(p.access, q.access) && slices.Equal(p.traffic, q.traffic)
+	return p.restrictionsOutdated == q.restrictionsOutdated && slices.Equal(p.access, q.access) &&
+		slices.Equal(p.traffic, q.traffic)
 }
 
 // policiesFor returns the policies of a listener. If l is nil, it returns the policies that apply to every listener

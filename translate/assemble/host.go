@@ -13,7 +13,7 @@ type host struct {
 	domain  string
 	piece   int
 	status  uint32           // answered while it has no route; 0 = the host exists only for its routes
-	detour  [][]byte         // its routes if status is toDirectory
+	detour  [][]byte         // its routes if status is statusToDirectory
 	items   []*item          // in order of precedence
 	byKey   []*item          // the same in the order of compareKeys, nil = a list is enough
 	guard   *listenerFilters // nil = no filters run before its routes

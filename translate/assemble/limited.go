@@ -76,7 +76,8 @@ func (m routeOnGateway) mayHaveLimitedSettings() bool {
 	return slices.ContainsFunc(m.route.Policies, upgrades) ||
 		slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(nil) }) ||
 		slices.ContainsFunc(m.backends, func(b routeBackend) bool {
-			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil && len(m.gateway.record.Policies) > 0 ||
+			return b.hashBalancingPolicy != nil && len(m.backends) > 1 || b.Import != nil &&
+				len(m.gateway.record.Policies) > 0 ||
 				b.usesClusterIP() || b.outlierPolicy != nil && b.WebSockets
 		})
 }

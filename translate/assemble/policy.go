@@ -75,7 +75,7 @@ func (s *State) ancestors(policy *entry) (out []record.Key) {
 	return slices.Compact(out)
 }
 
-// targets returns the records that a policy names, with its Services and XBackends as targetOf returns them.
+// targets returns the records that a policy names, with its Services and XBackends as backendTargetKey returns them.
 func (e *entry) targets() (out []record.Key) {
 	p := liveAs[record.Policy](e)
 	if p == nil {

@@ -63,7 +63,8 @@ type headerChange struct {
 }
 
 func (t *headerState) clone() *headerState {
-	return &headerState{t.edge, t.anyHeaderMayBeSet, maps.Clone(t.changed), maps.Clone(t.clientValueTrustedBy), maps.Clone(t.wouldBeSetBy)}
+	return &headerState{t.edge, t.anyHeaderMayBeSet, maps.Clone(t.changed), maps.Clone(t.clientValueTrustedBy),
+		maps.Clone(t.wouldBeSetBy)}
 }
 
 func (t *headerState) recordChange(why string, names ...string) {
@@ -271,7 +272,8 @@ func routeHeaderChecks(r *record.Route, rule int, route *routev3.Route) []header
 			enforced = append(enforced, headerUsageOf(a))
 		}
 	}
-	out := append(reporting, headerplan.SortByHeaderDependencies(enforced, func(c headerplan.Check) headerplan.Check { return c })...)
+	out := append(reporting, headerplan.SortByHeaderDependencies(enforced,
+		func(c headerplan.Check) headerplan.Check { return c })...)
 	for _, slot := range filterkind.RouteSlots(r, rule, route.TypedPerFilterConfig) {
 		out = append(out, filterkind.CheckInSlot(slot))
 	}
@@ -295,7 +297,8 @@ func (m routeOnGateway) routeHeaderProblems(t *headerState, guard *listenerFilte
 		removed, set := envoy.RequestChanges(route, b.Name)
 		last.recordChange("a RequestHeaderModifier removes it first: keep the header, or name another", removed...)
 		last.recordChange("", set...)
-		out = append(out, last.checkRead(rule, *b.hashBalancingPolicy, record.FieldLoadBalancing, b.hashKey.GetHeader().HeaderName)...)
+		out = append(out, last.checkRead(rule, *b.hashBalancingPolicy, record.FieldLoadBalancing,
+			b.hashKey.GetHeader().HeaderName)...)
 	}
 	return out
 }

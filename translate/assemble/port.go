@@ -48,7 +48,8 @@ func (g *gateway) portOf(s *State, l *listener) *port {
 	if p == nil {
 		p = &port{name: name, number: l.Port, udp: l.Protocol == protocolUDP, clients: s.clientsOf(g, l.Port),
 			byHost: map[string][]*listener{}, coveredHosts: smallset.Index[string, string]{}, kinds: map[string]int{},
-			servedByProtocol: map[string]int{}, unservedListeners: map[*listener]struct{}{}, electedProtocolFamily: g.elected[name]}
+			servedByProtocol: map[string]int{}, unservedListeners: map[*listener]struct{}{},
+			electedProtocolFamily: g.elected[name]}
 		p.directory.name = resource.DirectoryName(name)
 		g.ports[name] = p
 	}

@@ -34,7 +34,8 @@ type rangeBudgets struct {
 	dirty          map[payer]struct{}
 }
 
-// countDeniedRanges returns an upper bound on the number of ranges that describe the denied addresses. The complement of an
+// countDeniedRanges returns an upper bound on the number of ranges that describe the denied addresses. The complement
+// of an
 // allowed range takes one range for each bit of its prefix.
 func countDeniedRanges(a *record.Addresses) (n int) {
 	for _, p := range a.Allow {

@@ -72,7 +72,8 @@ type serverSetting struct {
 	strict bool
 }
 
-// chosenServerSettings returns the settings of a policy that are chosen for a fleet's authorization servers and collector.
+// chosenServerSettings returns the settings of a policy that are chosen for a fleet's authorization servers and
+// collector.
 func (s *State) chosenServerSettings(f *fleet, policy record.Object, uses []policyUse) (out []serverSetting) {
 	if policy.Kind != record.TrafficPolicy {
 		return nil

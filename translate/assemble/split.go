@@ -53,7 +53,8 @@ func (m routeOnGateway) hashSplitNotices(rule int, backends []routeBackend, acti
 		if b.hashKey != nil && len(backends) > 1 && slices.ContainsFunc(actions, scatters) {
 			out = append(out, limitedSettingNotice(rule, record.FieldLoadBalancing, b.hashBalancingPolicy,
 				"loadBalancing of TrafficPolicy "+
-					b.hashBalancingPolicy.Name+" keeps a key on one endpoint only within each backend, because weight does not choose "+
+					b.hashBalancingPolicy.Name+" keeps a key on one endpoint only within each backend, "+
+					"because weight does not choose "+
 					"among the backendRefs by that key: give all of them the same key, and no filters but header modifiers"))
 		}
 	}

@@ -61,8 +61,8 @@ type tables struct {
 
 	clustersets map[globalService]clusterset // the merged exports of each Service
 	users       index                        // by backend: the Gateways that refer to it
-	used        index                        // by targetOf: the backends that have users
-	targeting   index                        // by record or targetOf: the policies that target it
+	used        index                        // by backendTargetKey: the backends that have users
+	targeting   index                        // by record or backendTargetKey: the policies that target it
 	carriers    index                        // by policy: the records of which some content lists it
 	globals     set                          // the rollouts of global policies
 	classUses   map[record.Key]int           // by class: the number of its fleets

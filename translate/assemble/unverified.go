@@ -114,7 +114,8 @@ func (s *State) unverifiedNotices(g *gateway, policy record.Object, uses []polic
 		if u.key.Kind != record.KindBackend {
 			continue
 		}
-		if b := backendMadeUnverified(policy, u.key, s.contentServedBy(g, u.key)); b != nil && !b.Missing && !g.refuses(u.key, b) {
+		if b := backendMadeUnverified(policy, u.key, s.contentServedBy(g, u.key)); b != nil && !b.Missing &&
+			!g.refuses(u.key, b) {
 			out = append(out, unverifiedNotice(u.key))
 		}
 	}

@@ -59,7 +59,8 @@ func (k hostKey) usage() hostUsage {
 // returns false if the change cannot be applied incrementally: see isSelfContained. The caller must then rebuild the
 // Gateway.
 func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
-	u := &listenerUpdate{s: s, g: g, w: w, detachedOwners: map[*listenerSet][]listenerState{}, portsBefore: map[*port]portSnapshot{},
+	u := &listenerUpdate{s: s, g: g, w: w, detachedOwners: map[*listenerSet][]listenerState{},
+		portsBefore:     map[*port]portSnapshot{},
 		hostUsageBefore: map[hostKey]hostUsage{}}
 	fresh := s.fleets[g.key] == nil || s.fleets[g.key].gateway != g
 	if own {

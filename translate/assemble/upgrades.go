@@ -18,7 +18,7 @@ import (
 type upgradingRoutes struct {
 	listenersByRoute    map[record.Key][]*listener // by route: the listeners that accept the route
 	routeCountByManager map[string]int             // number of routes, by connection manager
-	dirty               map[string]*listener       // one listener of each manager that gained its first or lost its last route
+	dirty               map[string]*listener       // a listener of each manager that got its first or lost its last route
 }
 
 func newUpgradingRoutes() upgradingRoutes {

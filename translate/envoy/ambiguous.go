@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
-// ambiguousRequestFilterName is the name of the HTTP filter that answers 403 to a request that servers could interpret in two
+// ambiguousRequestFilterName is the name of the HTTP filter that answers 403 to a request that servers could interpret
+// in two
 // ways.
 const ambiguousRequestFilterName = "fleetgate.filters.http.ambiguous"
 

@@ -53,7 +53,8 @@ const luaDropHopHeaders = `  for name in (headers:get("connection") or ""):lower
   end
 `
 
-// luaJoinRepeatedHeaders joins the lines of each header in a 2xx response (RFC 9110, section 5.3), because ext_authz copies only
+// luaJoinRepeatedHeaders joins the lines of each header in a 2xx response (RFC 9110, section 5.3), because ext_authz
+// copies only
 // the last line. Set-Cookie cannot be joined, and the client gets all its lines anyway.
 const luaJoinRepeatedHeaders = `  if headers:get(":status"):sub(1, 1) ~= "2" then return end
   local lines = {}

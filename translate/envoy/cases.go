@@ -25,7 +25,8 @@ func IfGRPC() Case {
 // IfUpgrade returns a Case that makes a slot do nothing for HTTP upgrades. Testing the Upgrade header is enough,
 // because the connection manager has removed it from all other requests.
 func IfUpgrade() Case {
-	return Case{condition: requestHeaderMatches("upgrade", exactIgnoreCaseMatchers(append([]string{websocket}, Upgrades...))...)}
+	return Case{condition: requestHeaderMatches("upgrade",
+		exactIgnoreCaseMatchers(append([]string{websocket}, Upgrades...))...)}
 }
 
 // IfAccepts returns a Case that runs the filters for requests whose Accept-Encoding names the given encoding.

@@ -51,7 +51,8 @@ func originCondition(originExpr, allowed string) string {
 	case allowed == "*":
 		return "true"
 	}
-	test := fmt.Sprintf("%[1]s.startsWith(%[2]s) && %[1]s.endsWith(%[3]s)", originExpr, celString(before), celString(after))
+	test := fmt.Sprintf("%[1]s.startsWith(%[2]s) && %[1]s.endsWith(%[3]s)", originExpr, celString(before),
+		celString(after))
 	if after == "" { // The wildcard must not match a port.
 		test += " && !" + originExpr + ".matches(':[0-9]')"
 	}

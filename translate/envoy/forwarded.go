@@ -89,7 +89,8 @@ func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 		return []*mutationv3.HeaderMutation{overwriteHeader(forwardedForHeader, fmt.Sprintf(
 			`%%CEL(%[1]s.matches(r'%[6]s') ? %[5]s : %[1]s.matches(r'%[2]s') || %[1]s == '' ? %[1]s : `+
 				`%[1]s.matches(r'%[3]s') ? %[4]s : %[5]s)%%`,
-			header, addressAtHopPattern(plainAddressPattern, hops), addressAtHopPattern(anyAddressPattern, hops), respell(header), unknown,
+			header, addressAtHopPattern(plainAddressPattern, hops), addressAtHopPattern(anyAddressPattern, hops),
+			respell(header), unknown,
 			addressAtHopPattern(unbracketedIPv6Pattern, hops)))}
 	}
 	cut := fmt.Sprintf(`re.extract(%s, r'%s', r'%s\1')`, header, lastEntriesPattern, oneform.UnknownClient)

@@ -21,7 +21,8 @@ import (
 
 var originHeaderRE, envoyHeaderRE = fullMatch(originHeaders), fullMatch(envoyHeaders)
 
-var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaderPattern), fullMatch("x-original-forwarded-(for|host)")
+var gatewayOnlyHeaderRE, originalHeaderRE = fullMatch(gatewayOnlyHeaderPattern),
+	fullMatch("x-original-forwarded-(for|host)")
 
 // rewrittenHeaderRE matches the headers that Envoy sets again after it has removed the client's values.
 var rewrittenHeaderRE = fullMatch(`x-forwarded-(for|proto)|x-envoy-(external-address|internal)`)

@@ -127,7 +127,8 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	return err
 }
 
-// avoidUnhealthyEndpoints makes Envoy avoid an unhealthy endpoint at once, and for as long as any endpoint is healthy. By
+// avoidUnhealthyEndpoints makes Envoy avoid an unhealthy endpoint at once, and for as long as any endpoint is healthy.
+// By
 // default, Envoy ignores health if half of the endpoints fail. If no endpoint is healthy, Envoy uses them all, so new
 // endpoints serve even before their first check.
 func avoidUnhealthyEndpoints(c *clusterv3.Cluster) {

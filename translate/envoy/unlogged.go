@@ -61,7 +61,8 @@ var (
 	currentPathCommand = newPathCommand(`(?:REQ|REQUEST_HEADER)\((?i::path)\)`, "request.path", "PATH")
 )
 
-// hideQueryInFormat replaces the commands in a format string that show the query. If always is set, the result hides the
+// hideQueryInFormat replaces the commands in a format string that show the query. If always is set, the result hides
+// the
 // query of every request, and otherwise only the queries that must be hidden.
 func hideQueryInFormat(format string, always bool) string {
 	return commandOrEscapeRE.ReplaceAllStringFunc(format, func(command string) string {

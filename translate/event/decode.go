@@ -20,7 +20,8 @@ import (
 // maxQuantityLength is the maximum length, in bytes of JSON, of a resource.Quantity that Decode accepts.
 const maxQuantityLength = 128
 
-// hugeExponentRE matches an exponent of four digits or more. The cost of a quantity grows with the value of its exponent.
+// hugeExponentRE matches an exponent of four digits or more. The cost of a quantity grows with the value of its
+// exponent.
 var hugeExponentRE = regexp.MustCompile(`[eE][+-]?0*[1-9][0-9]{3}`)
 
 var decodeOptions = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false),

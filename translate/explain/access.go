@@ -116,7 +116,8 @@ func (p Probe) clientAddress(m *hcmv3.HttpConnectionManager, forwarded string) n
 	return p.From
 }
 
-// lastUntrustedAddress returns the last entry of X-Forwarded-For that is outside the trusted ranges, or else the first entry.
+// lastUntrustedAddress returns the last entry of X-Forwarded-For that is outside the trusted ranges, or else the first
+// entry.
 func lastUntrustedAddress(entries []string, trusted []*corev3.CidrRange) netip.Addr {
 	client := oneform.UnknownClient
 	for _, text := range slices.Backward(entries) {

@@ -190,7 +190,8 @@ func (t *trace) traceAction(percent float64, r *routev3.Route, q Request, allStr
 		if _, own := r.TypedPerFilterConfig[envoy.LocationFilter]; own || allStripDefaultPort {
 			to = defaultPortRE.ReplaceAllString(to, "$1$2$3$4")
 		}
-		t.addOutcome(percent, Outcome{Action: Redirect, Status: statusByRedirectCode[action.Redirect.ResponseCode], Location: to})
+		t.addOutcome(percent, Outcome{Action: Redirect, Status: statusByRedirectCode[action.Redirect.ResponseCode],
+			Location: to})
 	case *routev3.Route_Route:
 		if cluster := action.Route.GetCluster(); resource.IsDirectory(cluster) {
 			t.traceDirectory(percent, cluster, q)
@@ -289,5 +290,6 @@ func rewritePath(s *matcherv3.RegexMatchAndSubstitute, path string) string {
 }
 
 // re2ToGoSubstitution converts a substitution from the syntax of RE2 to that of Go.
-var re2ToGoSubstitution = strings.NewReplacer(`\\`, `\`, "$", "$$", `\1`, "${1}", `\2`, "${2}", `\3`, "${3}", `\4`, "${4}",
+var re2ToGoSubstitution = strings.NewReplacer(`\\`, `\`, "$", "$$", `\1`, "${1}", `\2`, "${2}", `\3`, "${3}", `\4`,
+	"${4}",
 	`\5`, "${5}", `\6`, "${6}", `\7`, "${7}", `\8`, "${8}", `\9`, "${9}")

@@ -40,7 +40,8 @@ type conditionEvaluator struct {
 }
 
 func (t *trace) newEvaluator(q Request, anonymous bool) *conditionEvaluator {
-	return &conditionEvaluator{Request: q, client: Probe{From: t.client}, anonymous: anonymous, authHeaders: t.authHeaders}
+	return &conditionEvaluator{Request: q, client: Probe{From: t.client}, anonymous: anonymous,
+		authHeaders: t.authHeaders}
 }
 
 // evalMarshalled evaluates a marshalled RBAC principal. An empty principal never holds.

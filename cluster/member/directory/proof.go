@@ -119,7 +119,8 @@ const unreadableTimeout = 10 * time.Second
 // true, a flush must first tell the sink that it may lack objects, or that it no longer does. The caller holds mu.
 func (r *runner) catchUpError(now time.Time) (again bool, err error) {
 	t := r.files
-	if err = t.localReadError(); err == nil && slices.ContainsFunc(t.roots, func(r *root) bool { return !r.returned.IsZero() }) {
+	if err = t.localReadError(); err == nil && slices.ContainsFunc(t.roots,
+		func(r *root) bool { return !r.returned.IsZero() }) {
 		err = errDirectoryReappeared
 	}
 	switch {
@@ -141,7 +142,8 @@ func (r *runner) abandonProofs() {
 	}
 }
 
-// localReadError returns an error if this replica cannot read files that other replicas may be able to read. A file that is
+// localReadError returns an error if this replica cannot read files that other replicas may be able to read. A file
+// that is
 // invalid, or that no replica may read, does not count, because it must not block changes to all other files.
 func (t *tree) localReadError() error {
 	for _, r := range t.roots {

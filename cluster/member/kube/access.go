@@ -94,7 +94,8 @@ func (r *runner) isAccessSettled(in place, needed bool) bool {
 	return r.hidden[in.namespace]
 }
 
-// setAccessPoliciesHidden records whether the AccessPolicies of a namespace are unreadable, and emits an event if that has changed.
+// setAccessPoliciesHidden records whether the AccessPolicies of a namespace are unreadable, and emits an event if that
+// has changed.
 // An empty namespace means all namespaces.
 func (r *runner) setAccessPoliciesHidden(namespace string, hidden bool) {
 	if r.hidden[namespace] == hidden {

@@ -29,7 +29,8 @@ import (
 // checked for loss, because a field that a mutating webhook removes also stays listed in managedFields. The loss of a
 // field inside a list does not show there. Some listed fields make a policy stricter when they are lost. They are
 // checked too, because otherwise nothing would explain the denied requests or the stale status.
-var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
+var newerAccessPolicyFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy",
+	"spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
 	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims"}
 

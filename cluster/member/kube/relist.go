@@ -70,7 +70,8 @@ func (r *runner) hasRelisted(q *relisting) bool {
 	if f := r.followed[place{k, namespace}]; f != nil {
 		concerned = []*follower{f}
 	} else if q.place == "" || namespace == event.Any {
-		concerned = slices.DeleteFunc(r.followersWithWatch(), func(f *follower) bool { return k != nil && f.kind.name != name })
+		concerned = slices.DeleteFunc(r.followersWithWatch(),
+			func(f *follower) bool { return k != nil && f.kind.name != name })
 	}
 	for _, f := range concerned {
 		switch {

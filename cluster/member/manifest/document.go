@@ -62,7 +62,8 @@ func (p *parser) run(data []byte) (out File) {
 			return broken(member.Problem{File: p.file, Document: p.document, Line: f.line, Message: f.message})
 		}
 	}
-	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.nonObjectProblems > 0 && p.nonObjectProblems == len(p.out.Problems)
+	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.nonObjectProblems > 0 &&
+		p.nonObjectProblems == len(p.out.Problems)
 	slices.SortStableFunc(p.out.Problems, func(a, b member.Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), strings.Compare(a.Field, b.Field),
 			strings.Compare(a.Message, b.Message))

@@ -142,7 +142,8 @@ func randomValue(random *rand.Rand, s *structuralschema.Structural, b *bounds) a
 	for _, e := range b.Enum {
 		choices = append(choices, e.Object)
 	}
-	if valid := slices.DeleteFunc(slices.Clone(choices), func(v any) bool { return !b.acceptsValue(v) }); len(valid) > 0 &&
+	if valid := slices.DeleteFunc(slices.Clone(choices),
+		func(v any) bool { return !b.acceptsValue(v) }); len(valid) > 0 &&
 		random.IntN(50) > 0 {
 		choices = valid
 	}

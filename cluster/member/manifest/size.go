@@ -23,7 +23,8 @@ const (
 	infiniteSize = 1 << 40
 )
 
-// nodeSizeCache caches the sizes of the nodes that have an anchor. The cache keeps the time to measure a document linear in its
+// nodeSizeCache caches the sizes of the nodes that have an anchor. The cache keeps the time to measure a document
+// linear in its
 // text, however much its aliases expand.
 type nodeSizeCache map[*yaml.Node]int64
 

@@ -54,7 +54,8 @@ func (p *parser) skipObject(root *yaml.Node, t typeMeta) {
 	p.out.Skipped = append(p.out.Skipped, s)
 }
 
-// isForeignPolicy reports whether an object attaches to objects of the Gateway API (GEP-713), or is a policy for a Service.
+// isForeignPolicy reports whether an object attaches to objects of the Gateway API (GEP-713), or is a policy for a
+// Service.
 func isForeignPolicy(t typeMeta, spec map[string]any) bool {
 	for _, field := range []string{"targetRef", "targetRefs", "targetSelectors", "parentRefs"} {
 		targets, isList := spec[field].([]any)

@@ -172,7 +172,8 @@ func (l *collector) add(line string) {
 	at, known := l.entryIndexes[r]
 	if !known {
 		at = len(l.Entries)
-		l.entryIndexes[r], l.Entries, l.distinctRequestBytes = at, append(l.Entries, Entry{Request: r, Line: l.Lines}), l.distinctRequestBytes+len(line)
+		l.entryIndexes[r], l.Entries, l.distinctRequestBytes = at, append(l.Entries, Entry{Request: r, Line: l.Lines}),
+			l.distinctRequestBytes+len(line)
 	}
 	l.Entries[at].Count++
 }

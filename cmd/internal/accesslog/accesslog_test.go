@@ -60,7 +60,8 @@ func TestUnreadableLinesAreCountedAndNamed(t *testing.T) {
 		ours + "\r" + ours, ours,
 	}, "\n"))
 	want := Summary{Lines: 12, Requests: 2, Unreadable: 9, Faults: []Fault{
-		{errUnknownFormat.Error(), 3, []int{3, 4, 5}}, {errLineTooLong.Error(), 1, []int{6}}, {errMalformedJSON.Error(), 1, []int{7}},
+		{errUnknownFormat.Error(), 3, []int{3, 4, 5}}, {errLineTooLong.Error(), 1, []int{6}},
+		{errMalformedJSON.Error(), 1, []int{7}},
 		{"JSON that lacks method, request_uri, status: add that to the format of the log", 1, []int{8}},
 		{errInvalidRequest.Error(), 1, []int{9}}, {errInvalidHost.Error(), 1, []int{10}},
 		{errCarriageReturn.Error(), 1, []int{11}}}}

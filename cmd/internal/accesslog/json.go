@@ -69,7 +69,8 @@ func parseJSON(line string) (r Request, err error) {
 	}
 	r = Request{Method: o.firstValue("method", "request_method"), Target: o.target(),
 		Host: o.firstValue("authority", "host", "vhost", "http_host"), Scheme: o.firstValue("scheme"),
-		Client: o.firstValue("downstream_remote_address", "remote_addr"), Route: routeFromEnvoyName(o.firstValue("route_name"))}
+		Client: o.firstValue("downstream_remote_address", "remote_addr"),
+		Route:  routeFromEnvoyName(o.firstValue("route_name"))}
 	if request := o.firstValue("request"); request != "" {
 		r.setRequestLine(request)
 	}

@@ -64,7 +64,8 @@ func parseEnvoy(head, rest string) (Request, error) {
 	return Request{Client: head[strings.LastIndexByte(head, ' ')+1:], Host: f[3], Route: routeFromEnvoyName(f[6])}, nil
 }
 
-// routeFromEnvoyName extracts "Kind namespace/name" from the name of an Envoy route. It returns "" if the name has another form.
+// routeFromEnvoyName extracts "Kind namespace/name" from the name of an Envoy route. It returns "" if the name has
+// another form.
 func routeFromEnvoyName(name string) string {
 	if parts := strings.Split(name, "/"); len(parts) == 5 {
 		return parts[0] + " " + parts[1] + "/" + parts[2]

@@ -105,7 +105,8 @@ func (f *cachedValue[T]) refresh(s fetchSource[T]) {
 	f.fetchDone = nil
 }
 
-// fetchRecoveringPanic calls fetch, and turns a panic caused by a provider's response into an error. A crash of this process
+// fetchRecoveringPanic calls fetch, and turns a panic caused by a provider's response into an error. A crash of this
+// process
 // would also stop Envoy.
 func fetchRecoveringPanic[T any](fetch func(context.Context) (T, error)) (value T, err error) {
 	defer func() {

@@ -73,7 +73,8 @@ type reconnectBackoff struct {
 // that the searches keep failing. code is the status with which the last attempt ended, and streamDuration is how long
 // its stream lasted. Aborted means that the wrong replica answered. That is not a failure, and the next search follows
 // quickly, because the same address may lead to another replica next time.
-func (b *reconnectBackoff) nextPause(code codes.Code, streamDuration time.Duration) (pause time.Duration, shouldLog bool) {
+func (b *reconnectBackoff) nextPause(code codes.Code, streamDuration time.Duration) (pause time.Duration,
+	shouldLog bool) {
 	const failuresInOutage, attemptsBeforeWarning = 10, 100
 	if streamDuration > 2*connectTimeout || code == codes.Aborted && b.failures >= failuresInOutage {
 		*b = reconnectBackoff{}
@@ -83,11 +84,13 @@ func (b *reconnectBackoff) nextPause(code codes.Code, streamDuration time.Durati
 	switch code {
 	case codes.Aborted:
 		b.failures = 0
-		pause, shouldLog = min(time.Duration(b.attempts)*10*time.Millisecond, time.Second), b.attempts == attemptsBeforeWarning
+		pause, shouldLog = min(time.Duration(b.attempts)*10*time.Millisecond, time.Second),
+			b.attempts == attemptsBeforeWarning
 	case codes.Unimplemented: // The replica runs an earlier release, which serves no credentials.
 		pause = min(time.Duration(b.failures)*time.Second, 10*time.Second)
 	default:
-		pause, shouldLog = min(time.Duration(b.failures)*100*time.Millisecond, 2*time.Second), b.failures == failuresInOutage
+		pause, shouldLog = min(time.Duration(b.failures)*100*time.Millisecond, 2*time.Second),
+			b.failures == failuresInOutage
 	}
 	return pause/2 + rand.N(pause/2), shouldLog
 }

@@ -32,7 +32,8 @@ type oidcRequest struct {
 	nowMillis int64  // in Unix milliseconds
 }
 
-// checkOIDCSession allows requests that have a session, and runs the authorization code flow for browsers without a session.
+// checkOIDCSession allows requests that have a session, and runs the authorization code flow for browsers without a
+// session.
 func (p *identityProviders) checkOIDCSession(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
 	v, err := p.newOIDCRequest(r)
 	if err != nil {

@@ -103,7 +103,8 @@ func pickClaims(all map[string]any, paths [][]string) map[string]any {
 	return out
 }
 
-// claimHeaderValue formats a claim as Envoy's JWT filter does for a header. It returns "" if the claim is not a valid header
+// claimHeaderValue formats a claim as Envoy's JWT filter does for a header. It returns "" if the claim is not a valid
+// header
 // value.
 func claimHeaderValue(claim any) string {
 	switch v := claim.(type) {

@@ -50,7 +50,8 @@ func (c *oidcClient) warn(message string, err error) {
 }
 
 // postForm sends a form with the client's credentials.
-func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, to string, form url.Values) (providerResponse, error) {
+func (c *oidcClient) postForm(ctx context.Context, e *discoveryDocument, to string, form url.Values) (providerResponse,
+	error) {
 	if e.needsSecretInBody() {
 		form.Set("client_id", c.ID)
 		form.Set("client_secret", c.Secret)
@@ -102,7 +103,8 @@ func (c *oidcClient) requestTokens(ctx context.Context, e *discoveryDocument, fo
 }
 
 // userInfo fetches claims from the user info endpoint. Many providers leave some claims out of their ID tokens.
-func (c *oidcClient) userInfo(ctx context.Context, e *discoveryDocument, accessToken, subject string) (map[string]any, error) {
+func (c *oidcClient) userInfo(ctx context.Context, e *discoveryDocument, accessToken, subject string) (map[string]any,
+	error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, e.UserInfo, nil)
 	if err != nil {
 		return nil, err

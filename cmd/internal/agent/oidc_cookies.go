@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxSessionBytesPerCookie is the number of bytes of a session that one cookie holds. Browsers drop cookies of more than 4096
+	// maxSessionBytesPerCookie is the number of bytes of a session that one cookie holds. Browsers drop cookies of more
+	// than 4096
 	// bytes.
 	maxSessionBytesPerCookie = 3800
 	// maxLoginAttempts is the number of logins that a browser can have in progress at once, for example in several
@@ -131,7 +132,8 @@ func (j *cookieJar) deleteSessionParts(from int) {
 
 // addAttempt stores a new login attempt, and deletes the oldest attempts if there are too many.
 func (j *cookieJar) addAttempt(state string, a loginAttempt) {
-	old := slices.DeleteFunc(slices.Clone(j.names), func(n string) bool { return !strings.HasPrefix(n, attemptCookiePrefix) })
+	old := slices.DeleteFunc(slices.Clone(j.names),
+		func(n string) bool { return !strings.HasPrefix(n, attemptCookiePrefix) })
 	for _, name := range old[:min(max(len(old)+1-maxLoginAttempts, 0), maxLoginAttempts)] {
 		j.set(name, "", -1)
 	}

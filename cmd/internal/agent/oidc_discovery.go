@@ -33,8 +33,9 @@ type discoveryDocument struct {
 }
 
 func (c *oidcClient) discover(ctx context.Context) (*discoveryDocument, error) {
-	return c.discoveryCache.get(ctx, fetchSource[*discoveryDocument]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
-		now: c.providers.now,
+	return c.discoveryCache.get(ctx, fetchSource[*discoveryDocument]{refreshAfter: discoveryTTL,
+		maxAge: maxDiscoveryStaleness,
+		now:    c.providers.now,
 		fetch: func(ctx context.Context) (*discoveryDocument, error) {
 			e, err := c.fetchEndpoints(ctx)
 			if err != nil {

@@ -115,7 +115,8 @@ func (s *session) withTokens(t *tokenResponse) *session {
 }
 
 // nextSession builds a session from a token response. id is nil if the response to a refresh has no ID token.
-func (c *oidcClient) nextSession(ctx context.Context, e *discoveryDocument, want login.Contents, old *session, t *tokenResponse,
+func (c *oidcClient) nextSession(ctx context.Context, e *discoveryDocument, want login.Contents, old *session,
+	t *tokenResponse,
 	id *oidc.IDToken) (*session, error) {
 	s := &session{ID: rand.Text(), Subject: old.Subject, Login: old.loginTime(), Landing: old.Landing,
 		RefreshToken: t.Refresh, IDToken: cmp.Or(e.logoutHint(t.ID), e.logoutHint(old.IDToken))}
@@ -179,7 +180,8 @@ func (c *oidcClient) fetchMissingClaims(ctx context.Context, e *discoveryDocumen
 	return map[string]any{}, nil
 }
 
-// inheritIDTokenClaims is for a session that was refreshed without an ID token. It copies the claims that came only from the
+// inheritIDTokenClaims is for a session that was refreshed without an ID token. It copies the claims that came only
+// from the
 // previous ID token. If it copies any, the session expires no later than that token.
 func (s *session) inheritIDTokenClaims(old *session, now int64) {
 	for name, value := range old.Claims {

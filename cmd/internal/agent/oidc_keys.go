@@ -17,9 +17,10 @@ var signatureAlgorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose
 
 // signingKeys returns the provider's signing keys, from the cache if possible.
 func (c *oidcClient) signingKeys(ctx context.Context, e *discoveryDocument) ([]jose.JSONWebKey, error) {
-	return c.signingKeyCache.get(ctx, fetchSource[[]jose.JSONWebKey]{refreshAfter: discoveryTTL, maxAge: maxDiscoveryStaleness,
-		now:   c.providers.now,
-		fetch: func(ctx context.Context) ([]jose.JSONWebKey, error) { return c.fetchSigningKeys(ctx, e) }})
+	return c.signingKeyCache.get(ctx, fetchSource[[]jose.JSONWebKey]{refreshAfter: discoveryTTL,
+		maxAge: maxDiscoveryStaleness,
+		now:    c.providers.now,
+		fetch:  func(ctx context.Context) ([]jose.JSONWebKey, error) { return c.fetchSigningKeys(ctx, e) }})
 }
 
 func (c *oidcClient) fetchSigningKeys(ctx context.Context, e *discoveryDocument) (keys []jose.JSONWebKey, _ error) {

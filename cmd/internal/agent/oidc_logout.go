@@ -46,7 +46,8 @@ func (v *oidcRequest) logout(ctx context.Context) *authv3.CheckResponse {
 	return v.textResponse(typev3.StatusCode_OK, "You are logged out here, but perhaps not at the identity provider.")
 }
 
-// revokeRefreshToken invalidates a refresh token (RFC 7009), so that a copied cookie cannot be refreshed after logout. While the
+// revokeRefreshToken invalidates a refresh token (RFC 7009), so that a copied cookie cannot be refreshed after logout.
+// While the
 // provider is unavailable, revoke retries in the background after each of the delays.
 func (c *oidcClient) revokeRefreshToken(ctx context.Context, token string, delays []time.Duration) {
 	e, err := c.discover(ctx)

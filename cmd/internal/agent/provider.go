@@ -61,7 +61,10 @@ func (p *identityProviders) newHTTPClient(authorities []byte) (*http.Client, err
 		}
 	}
 	dialer := &net.Dialer{Timeout: providerTimeout,
-		ControlContext: func(_ context.Context, _, to string, _ syscall.RawConn) error { return p.rejectReservedAddress(to) }}
+		ControlContext: func(_ context.Context, _, to string,
+			_ syscall.RawConn) error {
+			return p.rejectReservedAddress(to)
+		}}
 	transport := &http.Transport{DialContext: dialer.DialContext, TLSClientConfig: config, DisableKeepAlives: true,
 		TLSHandshakeTimeout: providerTimeout, MaxConnsPerHost: maxProviderConnections, MaxResponseHeaderBytes: 64 << 10}
 	return &http.Client{Timeout: providerTimeout, CheckRedirect: checkRedirect,

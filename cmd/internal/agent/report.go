@@ -38,7 +38,8 @@ func newReportModeLogger(c Config) *reportModeLogger {
 	return &reportModeLogger{log: c.Log, now: c.Now, limiters: lru.New(maxReportLimiters)}
 }
 
-// logAndAllow logs the request and always allows it. It omits the query from the log, since the query may hold credentials.
+// logAndAllow logs the request and always allows it. It omits the query from the log, since the query may hold
+// credentials.
 func (s *reportModeLogger) logAndAllow(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	var report envoy.Report
 	if err := json.Unmarshal(r.settings, &report); err != nil {

@@ -70,7 +70,8 @@ func TestRandomTickets(t *testing.T) {
 func TestWhatGetsNoTicket(t *testing.T) {
 	valid := strings.Repeat("0", ticketBytes)
 	for _, c := range [][2]string{{"", "ann"}, {"00", "ann"}, {valid + "00", "ann"}, {valid[1:] + "x", "ann"},
-		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"}, {valid, strings.Repeat("u", authCacheSlotBytes-ticketBytes-1)}} {
+		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"},
+		{valid, strings.Repeat("u", authCacheSlotBytes-ticketBytes-1)}} {
 		all := authCache{make(slots, authCacheOffset+authCacheSlotBytes), map[uint16]authCacheEntry{}}
 		all.add(&secret{}, c[0], "", c[1])
 		if len(all.entries) > 0 {

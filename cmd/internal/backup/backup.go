@@ -44,7 +44,8 @@ func Take(db *store.Store) (*Backup, error) {
 		err = w.Flush()
 	}
 	if err == nil {
-		b.storeSize, err = b.storeCopy.Seek(-sha256.Size, io.SeekEnd) // Drop the snapshot's checksum: the archive has its own.
+		b.storeSize, err = b.storeCopy.Seek(-sha256.Size,
+			io.SeekEnd) // Drop the snapshot's checksum: the archive has its own.
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())

@@ -171,10 +171,12 @@ func yamlNode(key string, value any) *yaml.Node {
 	return n
 }
 
-// yaml11NonStringPattern matches the strings that kubectl, which reads YAML 1.1, parses as a boolean, a number or a merge key.
+// yaml11NonStringPattern matches the strings that kubectl, which reads YAML 1.1, parses as a boolean, a number or a
+// merge key.
 var yaml11NonStringPattern = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
 
-// yaml11FirstChars holds the characters with which a match of yaml11NonStringPattern can start. Checking them first lets most
+// yaml11FirstChars holds the characters with which a match of yaml11NonStringPattern can start. Checking them first
+// lets most
 // strings skip the regular expression.
 const yaml11FirstChars = "yYnNoO<=-+0123456789"
 

@@ -58,7 +58,8 @@ type includer struct {
 
 func newLayout(files Files) *repoLayout {
 	l := &repoLayout{files: Files{}, kustomizations: map[string]*kustomization{}, includers: map[string][]includer{},
-		patches: map[string][]patch{}, auxiliaryFiles: map[string]bool{}, targetNamespacesCache: map[string]includerDirsByNamespace{}}
+		patches: map[string][]patch{}, auxiliaryFiles: map[string]bool{},
+		targetNamespacesCache: map[string]includerDirsByNamespace{}}
 	dirs := map[string]bool{}
 	for name, f := range files {
 		path := absPath(name)

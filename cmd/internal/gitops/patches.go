@@ -60,9 +60,10 @@ func (l *repoLayout) isPatched(ref member.Ref, dirs []string) bool {
 }
 
 // routingKindRegexp searches unparsed text for the kinds that affect routing.
-var routingKindRegexp = regexp.MustCompile(`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
-	`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
-	strings.Join(kinds.Names(kinds.OwnEndpoints), "|") + `)\b`)
+var routingKindRegexp = regexp.MustCompile(
+	`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
+		`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
+		strings.Join(kinds.Names(kinds.OwnEndpoints), "|") + `)\b`)
 
 // routingFields returns the fields of a directory's kustomization that may affect routing.
 func (l *repoLayout) routingFields(dir string) (fields []string) {

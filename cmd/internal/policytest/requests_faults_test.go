@@ -17,8 +17,8 @@ import (
 func TestMeasureRequestsFindFaults(t *testing.T) {
 	faults := map[string][]seeded.Fault{
 		"a long X-Forwarded-For yields the balancer": {
-			{File: "translate/envoy/forwarded.go", Right: "tooManyEntries = `(?:,\\C*){19}`",
-				Wrong: "tooManyEntries = `\\n`"},
+			{File: "translate/envoy/forwarded.go", Right: "tooManyEntriesPattern = `(?:,\\C*){19}`",
+				Wrong: "tooManyEntriesPattern = `\\n`"},
 			{File: "translate/envoy/edge.go", Right: "detectByRanges(e.trustedSources())",
 				Wrong: "detectByRanges(e.trustedSources())[:1]"}},
 		"an upgrade takes any method": {{File: "translate/envoy/ambiguous.go", Right: "fails(offers(websocket)),"}},

@@ -54,7 +54,8 @@ func ListenersOf(state *assemble.State, k record.Key, read CertificateReader) (o
 		if i < 0 {
 			continue
 		}
-		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, allowedRouteKinds: l.Kinds,
+		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port,
+			allowedRouteKinds: l.Kinds,
 			allowedRoutesFrom: l.Allowed.From}
 		all := statusview.Conditions(statuses[i].Conditions, problems[l.Name])
 		if api.FindCondition(all, "Programmed").Status == "False" {
@@ -137,7 +138,8 @@ func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
 // certificatesFor returns the certificates that cover a host. Envoy chooses one of them.
 func (l Listener) certificatesFor(host string) []Certificate {
 	return slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool {
-		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return certificateNameCovers(name, host) })
+		return host != "" && !slices.ContainsFunc(c.Names,
+			func(name string) bool { return certificateNameCovers(name, host) })
 	})
 }
 

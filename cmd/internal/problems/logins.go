@@ -23,7 +23,8 @@ func HostAccessPolicies(state *assemble.State, at assemble.Binding) (out []recor
 
 // removedPasswordFindingForRoute calls RemovedPasswordFinding with the AccessPolicies of each rule of a route, on each
 // of the given bindings. It returns the first finding, or nil.
-func removedPasswordFindingForRoute(state *assemble.State, route *record.Route, bindings []assemble.Binding) *api.Finding {
+func removedPasswordFindingForRoute(state *assemble.State, route *record.Route,
+	bindings []assemble.Binding) *api.Finding {
 	for _, at := range bindings {
 		host := HostAccessPolicies(state, at)
 		if len(host)+len(route.Policies) < 2 {

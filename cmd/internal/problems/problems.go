@@ -114,7 +114,8 @@ func EmptyBackendFinding(k record.Key, first api.Ref, n int) *api.Finding {
 
 // reasonsNotInConditions lists the reasons of the errors that this package finds and no status condition shows. The
 // failures in an edge replica's view also include errors from status conditions, which have other reasons.
-var reasonsNotInConditions = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
+var reasonsNotInConditions = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid",
+	"HostnameNotCovered",
 	"ClassNotFound", "GatewayNotFound", "NoBackend", "CredentialsRemoved"}
 
 // ForRollout returns a copy of the view in which the failures that no status condition shows are downgraded to

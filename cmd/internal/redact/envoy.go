@@ -59,7 +59,8 @@ func redactMessage(m protoreflect.Message, redactAll bool) (err error) {
 	}
 	name, secret := hasSecretValue(m)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		err = redactField(m, f, v, redactAll || secret && f.Name() != name || strings.HasPrefix(string(f.Name()), "inline_"))
+		err = redactField(m, f, v, redactAll || secret && f.Name() != name ||
+			strings.HasPrefix(string(f.Name()), "inline_"))
 		return err == nil
 	})
 	return err
@@ -99,7 +100,8 @@ func hasSecretValue(m protoreflect.Message) (name protoreflect.Name, secret bool
 	return name, f == nil || !slices.Contains(nonSecretHeaders, strings.ToLower(m.Get(f).String()))
 }
 
-func redactField(m protoreflect.Message, f protoreflect.FieldDescriptor, v protoreflect.Value, redactAll bool) (err error) {
+func redactField(m protoreflect.Message, f protoreflect.FieldDescriptor, v protoreflect.Value,
+	redactAll bool) (err error) {
 	switch {
 	case f.IsMap() && f.MapValue().Message() != nil:
 		v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {

@@ -51,7 +51,8 @@ func IsSecondary(code string) bool {
 // amend. amend receives the item, its effects, and a text to append to the item's message. The text names one affected
 // object and counts the rest.
 func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T, text string) T) (out []T) {
-	l := findingList{findings: make([]Finding, 0, len(all)), isFolded: make([]bool, len(all)), effectsByCause: map[int][]int{}}
+	l := findingList{findings: make([]Finding, 0, len(all)), isFolded: make([]bool, len(all)),
+		effectsByCause: map[int][]int{}}
 	for _, item := range all {
 		l.findings = append(l.findings, read(item))
 	}

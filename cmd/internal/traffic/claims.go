@@ -12,7 +12,8 @@ import (
 // maxAbsentClaimSeries limits the number of series in AbsentClaims, because tenants choose the label values.
 const maxAbsentClaimSeries = 1000
 
-var absentClaimsDesc = newDesc("login_absent_claims_total", "Logins that lacked a claim which their AccessPolicy reads.",
+var absentClaimsDesc = newDesc("login_absent_claims_total",
+	"Logins that lacked a claim which their AccessPolicy reads.",
 	[]string{"policy_namespace", "policy", "claim"})
 
 // AbsentClaims counts the OIDC logins whose token lacks a claim that the AccessPolicy reads. The count is kept by the
@@ -24,7 +25,8 @@ type AbsentClaims struct {
 
 type absentClaimLabels struct{ namespace, policy, claim string }
 
-// Add counts a login that lacks a claim. policy has the form NAMESPACE/NAME. Once there are maxAbsentClaimSeries series, new
+// Add counts a login that lacks a claim. policy has the form NAMESPACE/NAME. Once there are maxAbsentClaimSeries
+// series, new
 // label values are counted in a series with empty labels.
 func (a *AbsentClaims) Add(policy, claim string) {
 	a.mu.Lock()

@@ -28,7 +28,8 @@ var (
 
 	backendFailureStatPattern = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendCauses.namesPattern() + `)$`)
 	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
-	handshakeStatPattern = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeCauses.namesPattern() + `)$`)
+	handshakeStatPattern = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeCauses.namesPattern() +
+		`)$`)
 )
 
 // namesPattern returns a regular expression for the names of the counters.

@@ -37,7 +37,8 @@ var (
 		backendLabels, causeLabel)
 	handshakeFailuresDesc = newDesc("gateway_tls_failures_total", "Connections of clients that ended before or in their "+
 		"TLS handshake, or with an error of TLS.", []string{"port"}, causeLabel)
-	omittedBackendsDesc = newDesc("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
+	omittedBackendsDesc = newDesc("backends_omitted",
+		"Backends that have had requests, but exceed the limit of a scrape.")
 
 	routeRequestsDesc = newDesc("route_requests_total", "Requests of a route, including requests that Envoy answered "+
 		"itself.",
@@ -47,8 +48,9 @@ var (
 	routeOverflowDesc = newDesc("route_overflow_total", "Requests that a route's metric misses because of "+
 		"routeMetrics.limit.", []string{"metric"})
 
-	rateLimitChecksDesc = newDesc("global_limit_checks_total", "Requests that have a global rate limit, by the answer of the "+
-		"service. After an error, a request passes.", []string{"result"})
+	rateLimitChecksDesc = newDesc("global_limit_checks_total",
+		"Requests that have a global rate limit, by the answer of the "+
+			"service. After an error, a request passes.", []string{"result"})
 
 	proxyConnectedDesc = newDesc("proxy_connected", "1 if Envoy is connected to a replica, else 0.")
 	proxyMemoryDesc    = newDesc("proxy_memory_bytes", "Memory that Envoy has allocated.")

@@ -111,7 +111,8 @@ func (r *RecentCounter) answerDrainQuery(q Query) Answer {
 	return Answer{Totals: &Totals{Sent: sent, Served: served}}
 }
 
-// startReadingIfDue starts a reading if one is due. It returns a channel that is closed when that reading ends, or nil if it
+// startReadingIfDue starts a reading if one is due. It returns a channel that is closed when that reading ends, or nil
+// if it
 // started none.
 func (r *RecentCounter) startReadingIfDue() <-chan struct{} {
 	r.mu.Lock()

@@ -18,14 +18,17 @@ var (
 	portStatPattern = regexp.MustCompile(`^http\.(HTTPS?)_(\d+)\.downstream_(rq_[1-5]xx|rq_time|cx_active)$`)
 	// The pattern allows no dot after the last slash of an Envoy cluster's name. Otherwise it would also match
 	// cluster.NAME.external.upstream_rq_time, and take ".external" for a part of the name.
-	backendStatPattern   = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(?:upstream_|membership_)(rq_[1-5]xx|rq_time|healthy)$`)
-	outcomeStatPattern   = regexp.MustCompile(`^routes\.requests\.route\.(.*)\.to_backend\.(.*)\.code\.(\d*)\.grpc\.(\d*)$`)
+	backendStatPattern = regexp.MustCompile(
+		`^cluster\.(.*/[^./]+)\.(?:upstream_|membership_)(rq_[1-5]xx|rq_time|healthy)$`)
+	outcomeStatPattern = regexp.MustCompile(
+		`^routes\.requests\.route\.(.*)\.to_backend\.(.*)\.code\.(\d*)\.grpc\.(\d*)$`)
 	rateLimitStatPattern = regexp.MustCompile(`^cluster\..*/[^./]+\.ratelimit\.(ok|over_limit|error)$`)
 	durationStatPattern  = regexp.MustCompile(`^routes\.duration\.route\.(.*)$`)
 )
 
 // statsFilter is the Envoy stats filter that selects all statistics of a snapshot.
-var statsFilter = portStatPattern.String() + "|" + backendStatPattern.String() + "|" + backendFailureStatPattern.String() + "|" +
+var statsFilter = portStatPattern.String() + "|" + backendStatPattern.String() +
+	"|" + backendFailureStatPattern.String() + "|" +
 	handshakeStatPattern.String() + "|" + rateLimitStatPattern.String() + "|" + reportModeStatPattern.String() +
 	`|^routes\.|^server\.memory_allocated$|^control_plane\.connected_state$`
 
@@ -142,7 +145,8 @@ func (r *requestStats) totalResponses() (n uint64) {
 	return n
 }
 
-// keepBusiestBackends removes the backends without requests. Of the remaining backends, it keeps at most limit, choosing those
+// keepBusiestBackends removes the backends without requests. Of the remaining backends, it keeps at most limit,
+// choosing those
 // with the most requests.
 func (s *snapshot) keepBusiestBackends(limit int) {
 	maps.DeleteFunc(s.backends, func(_ backend, r *requestStats) bool { return r.totalResponses() == 0 })
@@ -186,7 +190,8 @@ func parseBins(list string) (bins []bin, err error) {
 	return bins, nil
 }
 
-// bucketBoundsMillis are Prometheus' default buckets, in milliseconds. Each bound is the lower end of one of Envoy's bins, so
+// bucketBoundsMillis are Prometheus' default buckets, in milliseconds. Each bound is the lower end of one of Envoy's
+// bins, so
 // no bin spans two buckets.
 var bucketBoundsMillis = [...]float64{5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000}
 

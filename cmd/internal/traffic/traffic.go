@@ -22,7 +22,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// defaultBackendLimit limits the backends in a scrape. The query parameter "backends" can raise the limit to maxBackendLimit.
+// defaultBackendLimit limits the backends in a scrape. The query parameter "backends" can raise the limit to
+// maxBackendLimit.
 const defaultBackendLimit, maxBackendLimit = 1000, 100_000
 
 // statsTimeout bounds how long Envoy may take to list its statistics.

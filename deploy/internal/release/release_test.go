@@ -20,7 +20,8 @@ func TestManifestsNameTheImage(t *testing.T) {
 			t.Errorf("install.yaml lacks %q (%v)", want, err)
 		}
 	}
-	if err := copyWithImageReference("deploy/chart/values.yaml", filepath.Join(r.outDir, "values.yaml"), reference, 1); err != nil {
+	if err := copyWithImageReference("deploy/chart/values.yaml", filepath.Join(r.outDir, "values.yaml"), reference,
+		1); err != nil {
 		t.Error(err)
 	}
 }

@@ -131,7 +131,8 @@ func orMatcher(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
 		OrMatch: &matcherv3.OrMatcher{ValueMatchers: each}}}
 }
 
-// forbiddenClaimHeaders lists the headers that cannot carry a claim, because they frame or route a request, or other checks
+// forbiddenClaimHeaders lists the headers that cannot carry a claim, because they frame or route a request, or other
+// checks
 // read them.
 var forbiddenClaimHeaders = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade",
 	"keep-alive", "proxy-connection", "expect", "cookie", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",

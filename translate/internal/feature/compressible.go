@@ -41,7 +41,8 @@ var compressibleMatchers = func() (out []*matcherv3.StringMatcher) {
 // already encoded or has a digest. LENGTH is the first digit of the Content-Length, if there is one. TYPE is the
 // original Content-Type.
 const (
-	responseSummaryFormat = "%RESP(content-digest?repr-digest):1%%RESP(digest?content-md5):1%%RESP(content-encoding):1%|" +
+	responseSummaryFormat = "%RESP(content-digest?repr-digest):1%%RESP(digest?content-md5):1%" +
+		"%RESP(content-encoding):1%|" +
 		"%RESP(content-length):1%|%RESP(content-type)%"
 	savedContentTypeHeader = "x-envoy-fleetgate-content-type"
 	// acceptRangesFormat sets Accept-Ranges to "none" in a response that a compressor has encoded, because ranges refer
@@ -87,5 +88,6 @@ func withSummaryFilters(compressors []proto.Message) []proto.Message {
 		filter(set("accept-ranges", acceptRangesFormat, ifPresent), remove("content-type"),
 			set("content-type", "%RESP("+savedContentTypeHeader+")%", always), remove(savedContentTypeHeader)),
 		compressors,
-		filter(set(savedContentTypeHeader, "%RESP(content-type)%", always), set("content-type", responseSummaryFormat, always)))
+		filter(set(savedContentTypeHeader, "%RESP(content-type)%", always),
+			set("content-type", responseSummaryFormat, always)))
 }

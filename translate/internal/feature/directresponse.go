@@ -10,7 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// maxGRPCDirectResponseSize is the size limit in bytes for the body of a direct response to a gRPC call. Envoy sends the body in a
+// maxGRPCDirectResponseSize is the size limit in bytes for the body of a direct response to a gRPC call. Envoy sends
+// the body in a
 // header, where escaping can triple its size, and many clients accept only 8 KiB of headers.
 const maxGRPCDirectResponseSize = 2048
 

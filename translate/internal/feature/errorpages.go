@@ -20,7 +20,8 @@ import (
 // headersKeptByErrorPages lists the headers that an error page keeps from the response that it replaces. Some tell the
 // client what to do next, and the CORS headers let a browser script read the status. Envoy drops all other headers.
 // Set-Cookie cannot be preserved, because Envoy would join several cookies into one line: see envoy.SpareLogins.
-var headersKeptByErrorPages = []string{"www-authenticate", "retry-after", "allow", "content-range", "cache-control", "vary",
+var headersKeptByErrorPages = []string{"www-authenticate", "retry-after", "allow", "content-range", "cache-control",
+	"vary",
 	"strict-transport-security", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset",
 	"access-control-allow-origin", "access-control-allow-credentials", "access-control-expose-headers"}
 
@@ -57,7 +58,8 @@ func compileErrorPages(spec *v1alpha1.TrafficPolicySpec, objects Objects) (*Effe
 }
 
 // readErrorPages returns the error pages and the status codes of all pages. It adds the given headers to each page.
-func readErrorPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, objects Objects) (out []envoy.OnStatus,
+func readErrorPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption,
+	objects Objects) (out []envoy.OnStatus,
 	codes []string, err error) {
 	size := 0
 	for i, page := range in {

@@ -48,7 +48,8 @@ func (u *UnresolvedError) Error() string { return u.Message }
 // ReasonInvalidData is the reason of an UnresolvedError for a missing or malformed Secret or ConfigMap.
 const ReasonInvalidData = "InvalidDataRef"
 
-// invalidDataError returns the error for a Secret or ConfigMap that cannot be used. The message must not quote the data.
+// invalidDataError returns the error for a Secret or ConfigMap that cannot be used. The message must not quote the
+// data.
 func invalidDataError(format string, args ...any) error {
 	return &UnresolvedError{Reason: ReasonInvalidData, Message: fmt.Sprintf(format, args...)}
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // defaultForwardAuthHeaders lists the headers that every authorization server receives, in addition to Authorization.
-var defaultForwardAuthHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent", "x-forwarded-for",
+var defaultForwardAuthHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent",
+	"x-forwarded-for",
 	"x-forwarded-proto", "x-request-id", "x-requested-with"}
 
 // addForwardAuth makes an external authorization server allow or deny each request.

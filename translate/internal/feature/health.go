@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
-// maxHealthCheckTimeout limits the timeout of a health check. Envoy acknowledges no cluster until a new cluster has finished
+// maxHealthCheckTimeout limits the timeout of a health check. Envoy acknowledges no cluster until a new cluster has
+// finished
 // its first round of checks, so a hanging endpoint delays the new backends of all tenants by this long. After 2 s
 // (xds.Config.GateTimeout), routes would be sent without their cluster, and fail.
 const maxHealthCheckTimeout = 1500 * time.Millisecond
@@ -47,7 +48,8 @@ func compileHealthCheck(spec *v1alpha1.BackendSettings, f *fieldParser) *cluster
 	// Until a cluster has had traffic, Envoy checks it only once a minute by default. The next check could then come up
 	// to a minute after the first request.
 	check.NoTrafficInterval = check.Interval
-	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond, maxHealthCheckTimeout))
+	check.Timeout = durationpb.New(f.duration("timeout", in.Timeout, time.Second, 10*time.Millisecond,
+		maxHealthCheckTimeout))
 	check.UnhealthyThreshold = f.number("unhealthyThreshold", in.UnhealthyThreshold, 2, 1, 100)
 	check.HealthyThreshold = f.number("healthyThreshold", in.HealthyThreshold, 1, 1, 100)
 	return &clusterv3.Cluster{HealthChecks: []*corev3.HealthCheck{check}}

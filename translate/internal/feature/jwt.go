@@ -53,7 +53,8 @@ func addJWTAuth(g *Guard) (err error) {
 	return nil
 }
 
-// addJWTCorrections adds filters after the stage of addJWTAuth. They compensate for two inexact behaviours of Envoy's JWT
+// addJWTCorrections adds filters after the stage of addJWTAuth. They compensate for two inexact behaviours of Envoy's
+// JWT
 // filter: it compares audiences loosely, and it rounds large numbers in claims.
 func addJWTCorrections(g *Guard) error {
 	in := valueOrZero(g.Spec.Authentication).JWT

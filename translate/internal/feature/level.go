@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// checkFormatLevel rejects fields that need the format level format.AccessRules until the group has reached it, because older
+// checkFormatLevel rejects fields that need the format level format.AccessRules until the group has reached it, because
+// older
 // replicas would ignore them.
 func checkFormatLevel(g *Guard) error {
 	if g.Allows(format.AccessRules) {

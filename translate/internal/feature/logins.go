@@ -186,7 +186,7 @@ func skipAuthConditions(g *Guard) (each []condition, _ error) {
 			texts = append(texts, string(to))
 		}
 		written := valueOrZero(g.Spec.Addresses).Allow
-		if allowed, _ := parseAddressRanges("allow", written); len(allowed) > 0 { // addAddresses reports the error
+		if allowed, _ := parseAddressRanges("allow", written); len(allowed) > 0 { // addAddressRules reports the error
 			each = append(each, clientInRanges(allowed))
 		}
 		g.describeSetting("satisfy", "any of "+strings.Join(append(texts, written...), ", "))

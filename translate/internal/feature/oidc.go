@@ -18,7 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// addOIDCAuth makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with addJWT.
+// addOIDCAuth makes the agent log users in with OIDC. The claims end up in the same dynamic metadata as with
+// addJWTAuth.
 // Envoy's own OAuth2 filter is not used, because it does not support discovery.
 func addOIDCAuth(g *Guard) error {
 	if g.Spec.Authentication == nil || g.Spec.Authentication.OIDC == nil {
@@ -44,7 +45,8 @@ func addOIDCAuth(g *Guard) error {
 	if err != nil {
 		return err
 	}
-	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.AddSealedSecret("oidc", client), Settings: text},
+	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.AddSealedSecret("oidc", client),
+		Settings: text},
 		headers...)
 	if err != nil {
 		return err
@@ -148,7 +150,8 @@ func oidcClientJSON(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
 	}
 	client := login.Client{Issuer: in.Issuer, Secret: strings.TrimSpace(string(secret))}
 	if client.Secret == "" || len(client.Secret) > 4096 {
-		return nil, invalidDataError("secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
+		return nil, invalidDataError(
+			"secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
 			in.SecretRef.Name)
 	}
 	if client.ID, err = clientID(g, in); err != nil {
@@ -197,7 +200,8 @@ func clientID(g *Guard, in *v1alpha1.OIDC) (string, error) {
 	}
 	id := strings.TrimSpace(string(value))
 	if id == "" || len(id) > 256 {
-		return "", invalidDataError("clientIDRef: the value in Secret %s is empty or over 256 bytes: put the client's ID there",
+		return "", invalidDataError(
+			"clientIDRef: the value in Secret %s is empty or over 256 bytes: put the client's ID there",
 			in.ClientIDRef.Name)
 	}
 	return id, nil

@@ -12,7 +12,8 @@ import (
 // A web application may send its own bearer token together with an OIDC or forward-auth session. That token must not
 // select JWT authentication, which would reject it.
 
-// selectsJWTCondition returns the condition under which a request uses JWT authentication in a policy with several methods. If
+// selectsJWTCondition returns the condition under which a request uses JWT authentication in a policy with several
+// methods. If
 // the policy also has OIDC or forward authentication, a header counts only if its value looks like a JWT. If tokens are
 // not forwarded to backends, the JWT must also name one of the policy's issuers. If they are forwarded, every JWT
 // counts, because backends may trust any JWT in that header.

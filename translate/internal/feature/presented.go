@@ -30,7 +30,8 @@ func hasCredentials(a *v1alpha1.Authentication, w authMethod) condition {
 	case authAPIKey:
 		for _, place := range apiKeyLocations(a.APIKey) {
 			each = append(each,
-				hasValueAt(place, false, misspelledCredentialExpr(a.APIKey.ForwardCredentials && place.Header == "", anyValueExpr)))
+				hasValueAt(place, false, misspelledCredentialExpr(a.APIKey.ForwardCredentials && place.Header == "",
+					anyValueExpr)))
 		}
 	default:
 		return headerMatches("authorization", regexMatcher(`(?i)(?:\C*,[ \t]*)?basic[ \t]\C*`))
@@ -59,7 +60,7 @@ func forwardsToken(in *v1alpha1.JWT) bool { return in.ForwardToken == nil || *in
 
 // apiKeyLocations returns the locations of an API key, converted to token sources.
 func apiKeyLocations(in *v1alpha1.APIKey) (out []v1alpha1.TokenSource) {
-	sources, _, _ := apiKeySources(in.From) // addAPIKey reports the error
+	sources, _, _ := apiKeySources(in.From) // addAPIKeyAuth reports the error
 	for _, s := range sources {
 		place := v1alpha1.TokenSource{Header: s.Header, Cookie: s.Cookie, Query: s.Query}
 		if s.Header == "authorization" {
@@ -95,7 +96,8 @@ func hasValueAt(s v1alpha1.TokenSource, dotted bool, misspelledValueExpr string)
 	return headerMatches(header, regexMatcher(expr))
 }
 
-// equivalentNamesExpr returns an expression for all names that a backend may treat as the given cookie or parameter name. The
+// equivalentNamesExpr returns an expression for all names that a backend may treat as the given cookie or parameter
+// name. The
 // caller must match it case-insensitively. PHP, for example, drops leading spaces, and turns dots, spaces and an
 // opening bracket into underscores.
 func equivalentNamesExpr(name string) string {

@@ -222,7 +222,8 @@ func authSetsHeader(login *v1alpha1.Authentication, header string) bool {
 	same := func(name string) bool { return strings.EqualFold(name, header) }
 	fromClaim := func(h v1alpha1.ClaimHeader) bool { return same(h.Header) }
 	a := valueOrZero(login)
-	return slices.ContainsFunc(slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders), fromClaim) ||
+	return slices.ContainsFunc(slices.Concat(valueOrZero(a.JWT).ClaimHeaders, valueOrZero(a.OIDC).ClaimHeaders),
+		fromClaim) ||
 		same(string(valueOrZero(a.Basic).UserHeader)) || same(string(valueOrZero(a.APIKey).ClientHeader)) ||
 		slices.ContainsFunc(valueOrZero(a.Forward).ResponseHeaders, same)
 }
@@ -236,7 +237,8 @@ func claimFormat(g *Guard, name string) (string, error) {
 	path = append([]string{payloadNamespace, g.payloadKey()}, path...)
 	// DYNAMIC_METADATA splits keys at colons. CEL is slower to load, so only these names use it.
 	if strings.Contains(name, ":") {
-		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxClientKeyLength), nil
+		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxClientKeyLength),
+			nil
 	}
 	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxClientKeyLength), nil
 }

@@ -34,7 +34,8 @@ var wellKnownPorts = map[string]int32{"http": 80, "https": 443}
 // scheme, or else the listener's port. It never uses the port in the Host header, which may belong to a proxy in front
 // of Envoy. The Location header omits the scheme's default port.
 func redirectTarget(f gatewayv1.HTTPRequestRedirectFilter, at Place) envoy.Redirection {
-	out := envoy.Redirection{Scheme: valueOrZero(f.Scheme), Host: string(valueOrZero(f.Hostname)), Code: valueOrZero(f.StatusCode)}
+	out := envoy.Redirection{Scheme: valueOrZero(f.Scheme), Host: string(valueOrZero(f.Hostname)),
+		Code: valueOrZero(f.StatusCode)}
 	scheme, port := at.Scheme, at.Port
 	if out.Scheme != "" {
 		scheme, port = out.Scheme, wellKnownPorts[out.Scheme]

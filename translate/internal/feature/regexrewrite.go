@@ -15,7 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// regexRewriteFilter returns a filter that rewrites the beginning of the path, either for the backend or in a redirect's
+// regexRewriteFilter returns a filter that rewrites the beginning of the path, either for the backend or in a
+// redirect's
 // Location. The pattern is anchored, because Envoy replaces every match.
 func regexRewriteFilter(in *v1alpha1.RegexRewrite, check func(string) error) (Filter, error) {
 	anchored := "^(?:" + in.Pattern + ")"
@@ -39,7 +40,8 @@ func regexRewriteFilter(in *v1alpha1.RegexRewrite, check func(string) error) (Fi
 	}}, nil
 }
 
-// checkRewritePattern validates a pattern and returns its number of groups. It checks both the plain and the anchored form,
+// checkRewritePattern validates a pattern and returns its number of groups. It checks both the plain and the anchored
+// form,
 // because one can be valid while the other is not, as with "a)(b" and "\Qa".
 func checkRewritePattern(pattern, anchored string, check func(string) error) (groups int, err error) {
 	if strings.ContainsFunc(pattern, func(c rune) bool { return c > unicode.MaxASCII }) {
@@ -62,7 +64,8 @@ func checkRewritePattern(pattern, anchored string, check func(string) error) (gr
 }
 
 // replacementPartPattern matches the next part of a replacement: a group reference ($1 or ${1}), or a path character.
-var replacementPartPattern = regexp.MustCompile(`^(?:\$(\d+)|\$\{(\d+)\}|\$\$|%[0-9A-Fa-f]{2}|[-A-Za-z0-9/._~!&'()*+,;=:@])`)
+var replacementPartPattern = regexp.MustCompile(
+	`^(?:\$(\d+)|\$\{(\d+)\}|\$\$|%[0-9A-Fa-f]{2}|[-A-Za-z0-9/._~!&'()*+,;=:@])`)
 
 // toRE2Substitution converts a replacement to the syntax of RE2.
 func toRE2Substitution(replacement string, groups int) (string, error) {

@@ -155,7 +155,8 @@ func addReportFilters(g *Guard) error {
 	failed := requestFlag(resource.ReportPrefix + g.payloadKey() + ".")
 	count := failed.setterFilter(g.failureConditions)
 	count.ShadowRules.Action = rbacv3.RBAC_DENY
-	log, err := envoy.LogRefusal(envoy.Report{Policy: g.payloadKey(), Namespace: flagNamespace, Key: failed.metadataKey()})
+	log, err := envoy.LogRefusal(envoy.Report{Policy: g.payloadKey(), Namespace: flagNamespace,
+		Key: failed.metadataKey()})
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,8 @@ import (
 // maxListedUnusableCredentials is the maximum number of a Secret's unusable credentials that a status lists.
 const maxListedUnusableCredentials = 10
 
-// warnOfUnusableCredentials adds warnings for the unusable credentials of a Secret. skipped and failed are the results of parsing
+// warnOfUnusableCredentials adds warnings for the unusable credentials of a Secret. skipped and failed are the results
+// of parsing
 // the Secret. It returns an error if the policy must deny all requests.
 func (g *Guard) warnOfUnusableCredentials(field, secret string, skipped []error, failed error) error {
 	if len(skipped) > 0 && !g.Allows(format.SkippedCredentials) {

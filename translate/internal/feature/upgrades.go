@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// compileUpgrades allows HTTP upgrades to protocols other than WebSocket. Upgrade requests pass through the same filters
+// compileUpgrades allows HTTP upgrades to protocols other than WebSocket. Upgrade requests pass through the same
+// filters
 // as other requests.
 func compileUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 	if spec.Upgrades == nil {

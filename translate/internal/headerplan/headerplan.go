@@ -90,7 +90,8 @@ func SortByHeaderDependencies[T any](policies []T, check func(T) Check) []T {
 	return out
 }
 
-// firstIndependentCheck returns the index of the first check that trusts no header set by another check, or 0 if there is none.
+// firstIndependentCheck returns the index of the first check that trusts no header set by another check, or 0 if there
+// is none.
 func firstIndependentCheck(checks []Check) int {
 	for i, c := range checks {
 		setsForIt := func(other Check) bool {

@@ -80,7 +80,8 @@ func LacksRestrictions(earlier, newest *record.Route) bool {
 	return slices.ContainsFunc(restrictionIDs(newest), func(id string) bool { return !slices.Contains(had, id) })
 }
 
-// FailClosed returns a fail-closed replacement for m. It answers 500 to all requests that m matches, and possibly to more.
+// FailClosed returns a fail-closed replacement for m. It answers 500 to all requests that m matches, and possibly to
+// more.
 func FailClosed(m *record.Match) record.Match {
 	route := decodeRoute(m)
 	return FailClosedMatch(route.Name, m.Sort, route.Match)

@@ -28,7 +28,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 )
 
-// bucketNames lists the file's buckets. The sequence number of the first holds the checksum, and the sequence number of the
+// bucketNames lists the file's buckets. The sequence number of the first holds the checksum, and the sequence number of
+// the
 // second holds the transaction ID.
 var bucketNames = []string{metadb.StableBucket, metadb.MetaBucket}
 
@@ -53,7 +54,8 @@ func Check(dir string) error {
 	return checkFile(f)
 }
 
-// checkNoLogSegments is for a directory without wal-meta.db. It returns an error if the directory has log segments, because
+// checkNoLogSegments is for a directory without wal-meta.db. It returns an error if the directory has log segments,
+// because
 // their term and vote are then lost.
 func checkNoLogSegments(dir string) error {
 	entries, _ := os.ReadDir(dir) // An unreadable directory is reported when the log is opened.

@@ -43,7 +43,8 @@ const (
 	errorOther    = "other"
 )
 
-// MaxBody and maxAnswerBytes are the maximum sizes in bytes of a request body and of an answer body. One answer may hold the
+// MaxBody and maxAnswerBytes are the maximum sizes in bytes of a request body and of an answer body. One answer may
+// hold the
 // leader's data about a hundred thousand routes.
 const (
 	MaxBody        = 16 << 20

@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// convertAccessLog returns the convertAccessLog field of an EnvoyFleet, or nil for the default. It uses the first sink that can be
+// convertAccessLog returns the accessLog field of an EnvoyFleet, or nil for the default. It uses the first sink
+// that can be
 // converted.
 func (c *converter) convertAccessLog(f field) (out Map) {
 	if f.at("disable").takeValue() == true {
@@ -81,7 +82,8 @@ func convertLogFormat(f field, isText bool) Map {
 	f.at("text").markLost("only a log on standard output can be text. Write its values as json")
 	fields := Map{}
 	for name, value := range f.at("json").entries() {
-		if format := withKnownOperators(value); format != missingValuePlaceholder || value.peekText() == missingValuePlaceholder {
+		if format := withKnownOperators(value); format != missingValuePlaceholder ||
+			value.peekText() == missingValuePlaceholder {
 			fields[name] = format
 		}
 	}

@@ -13,7 +13,8 @@ import (
 const ruleConditionsRemedy = "a rule of an AccessPolicy matches paths, methods, headers, addresses and claims. " +
 	"For other conditions, use forward authentication"
 
-// convertAuthorization converts authorization rules, where the first matching rule wins, into fields of an AccessPolicy. jwt
+// convertAuthorization converts authorization rules, where the first matching rule wins, into fields of an
+// AccessPolicy. jwt
 // is the policy's converted jwt field, or nil.
 func convertAuthorization(f field, jwt Map) Map {
 	if !f.isSet() {

@@ -97,7 +97,8 @@ func (c *converter) tlsValidationOf(backend objectRef) Map {
 	return nil
 }
 
-// convertBackendTLS returns the settings for validating a Backend's certificate, or nil if the Backend does not use TLS.
+// convertBackendTLS returns the settings for validating a Backend's certificate, or nil if the Backend does not use
+// TLS.
 func (c *converter) convertBackendTLS(spec field, endpoints []field) (validation Map) {
 	validation = c.tlsValidationOf(refTo(spec.object))
 	tls := spec.at("tls")

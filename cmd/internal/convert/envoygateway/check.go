@@ -111,7 +111,8 @@ func trialManifests(kind string, spec Map) []byte {
 	add(convert.GatewayAPI, "GatewayClass", "", class)
 	add(convert.GatewayAPI, "Gateway", "default", Map{"gatewayClassName": trialObjectName,
 		"listeners": []Map{{"name": "http", "protocol": "HTTP", "port": 80}}})
-	add(convert.GatewayAPI, "HTTPRoute", "default", Map{"parentRefs": []Map{{"name": trialObjectName}}, "rules": []Map{rule}})
+	add(convert.GatewayAPI, "HTTPRoute", "default", Map{"parentRefs": []Map{{"name": trialObjectName}},
+		"rules": []Map{rule}})
 	if kind != "HTTPRoute" {
 		add(version, kind, "default", spec)
 	}

@@ -36,7 +36,8 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 			"trustedCIDRs":   forwarded.at("trustedCIDRs").takeTexts(),
 			"numTrustedHops": nilIfZero(forwarded.at("numTrustedHops").takeValue())})}),
 		"tcpKeepalive": compactOrNil(Map{"probes": keepalive.at("probes").takeValue(),
-			"idleSeconds": keepalive.at("idleTime").takeSeconds(), "intervalSeconds": keepalive.at("interval").takeSeconds()}),
+			"idleSeconds":     keepalive.at("idleTime").takeSeconds(),
+			"intervalSeconds": keepalive.at("interval").takeSeconds()}),
 		"clientTimeouts": compactOrNil(Map{"request": timeout.at("requestReceivedTimeout").takeText(),
 			"requestHeaders":   timeout.at("requestHeadersReceivedTimeout").takeText(),
 			"idle":             timeout.at("idleTimeout").takeText(),
@@ -56,8 +57,9 @@ func (c *converter) convertClientPolicy(o convert.Object) (*clientPolicy, field)
 	early, late := spec.at("headers.earlyRequestHeaders"), spec.at("headers.lateResponseHeaders")
 	out := &clientPolicy{fieldTracker: spec.fieldTracker, fleetSpec: fleet,
 		clientCertValidation: convertClientValidation(spec.at("tls.clientValidation")),
-		requestHeaders:       convertHeaderChanges(early, envoy.Request), responseHeaders: convertHeaderChanges(late, envoy.Response),
-		noClientIPReason: markUnsupportedIPDetection(spec.at("clientIPDetection"))}
+		requestHeaders:       convertHeaderChanges(early, envoy.Request),
+		responseHeaders:      convertHeaderChanges(late, envoy.Response),
+		noClientIPReason:     markUnsupportedIPDetection(spec.at("clientIPDetection"))}
 	early.markDifferent("each rule gets a RequestHeaderModifier, in which its own change of the same header wins. A " +
 		"rule that is added later needs it too")
 	late.markDifferent("each rule gets a ResponseHeaderModifier. Responses that no rule handles lack the headers")
@@ -75,7 +77,8 @@ func (p *clientPolicy) denyReasonFor(l *listener) string {
 	return ""
 }
 
-// markUnsupportedIPDetection marks the client IP detection methods that Fleetgate lacks as lost. If the client's address is
+// markUnsupportedIPDetection marks the client IP detection methods that Fleetgate lacks as lost. If the client's
+// address is
 // unknown as a result, it returns the reason.
 func markUnsupportedIPDetection(f field) (noClientIPReason string) {
 	f.at("directSourceIP").takeValue()

@@ -109,7 +109,8 @@ func TestClientIDInASecret(t *testing.T) {
 
 func TestAParentThatAClusterLacksDeniesNothing(t *testing.T) {
 	objects := map[string]*unstructured.Unstructured{
-		"gatewayclasses": convert.New(convert.GatewayAPI, "GatewayClass", "", "eg", Map{"controllerName": envoyGatewayGroup + "/"}),
+		"gatewayclasses": convert.New(convert.GatewayAPI, "GatewayClass", "", "eg",
+			Map{"controllerName": envoyGatewayGroup + "/"}),
 		"gateways": convert.New(convert.GatewayAPI, "Gateway", "default", "edge", Map{"gatewayClassName": "eg",
 			"listeners": []any{Map{"name": "http", "protocol": "HTTP", "port": int64(80)}}}),
 		"httproutes": convert.New(convert.GatewayAPI, "HTTPRoute", "default", "web",

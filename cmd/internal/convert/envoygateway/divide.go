@@ -23,7 +23,8 @@ type rulePart struct {
 
 // splitRule splits the rule at index into parts, so that the same rate limits apply to all requests of a part.
 // listeners are those that the route is attached to. If the rule cannot be split, it returns the reason.
-func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listener) (parts []rulePart, obstacle string) {
+func (w ruleWriter) splitRule(index int, limits []rateLimit, listeners []*listener) (parts []rulePart,
+	obstacle string) {
 	selectors := selectorsOf(limits)
 	if selectors == nil || w.route.isL4() {
 		return []rulePart{{limits: limits}}, ""
@@ -103,7 +104,8 @@ func splitMatch(whole routeMatch, selectors []routeMatch) (pieces []routeMatch, 
 // another rule. It returns the name of a route with a rule that now takes precedence over whole but may lose to piece,
 // or "" if there is none. reached is false if piece is unnecessary, because another rule of w.route takes all its
 // requests anyway.
-func (w ruleWriter) findDisplacedRoute(index int, whole, piece routeMatch, listeners []*listener) (reached bool, rival string) {
+func (w ruleWriter) findDisplacedRoute(index int, whole, piece routeMatch, listeners []*listener) (reached bool,
+	rival string) {
 	if piece.equal(whole) {
 		return true, ""
 	}

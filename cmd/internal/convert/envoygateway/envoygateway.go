@@ -46,7 +46,8 @@ func inputKinds() []convert.Kind {
 			}
 		}
 	}
-	add(envoyGatewayGroup, []string{"v1alpha1"}, "SecurityPolicy", "BackendTrafficPolicy", "ClientTrafficPolicy", "HTTPRouteFilter",
+	add(envoyGatewayGroup, []string{"v1alpha1"}, "SecurityPolicy", "BackendTrafficPolicy", "ClientTrafficPolicy",
+		"HTTPRouteFilter",
 		"Backend", "EnvoyProxy", "EnvoyExtensionPolicy", "EnvoyPatchPolicy")
 	add(convert.GatewayGroup, []string{"v1"}, "GatewayClass", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute",
 		"BackendTLSPolicy")

@@ -143,7 +143,8 @@ func TestWhatMayRestrictAccessDenies(t *testing.T) {
 
 func TestRouteOfAnUnknownGatewayDenies(t *testing.T) {
 	_, route, _ := strings.Cut(served, "---\n")
-	if out := string(converted(t, route+"---\napiVersion: "+envoyGatewayGroup+"/v1alpha1\nkind: Backend\nmetadata: {name: a}\n").
+	if out := string(converted(t, route+"---\napiVersion: "+envoyGatewayGroup+
+		"/v1alpha1\nkind: Backend\nmetadata: {name: a}\n").
 		Manifests); !strings.Contains(out, "the policies of Gateway default/edge are unknown") {
 		t.Error(out)
 	}

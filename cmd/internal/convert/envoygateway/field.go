@@ -159,7 +159,8 @@ func (f field) clampDuration(shortest, longest string) string {
 	return f.peekText()
 }
 
-// ignoreIfOneOf leaves the field out of the report if it has one of the given values, such as a default that the API server
+// ignoreIfOneOf leaves the field out of the report if it has one of the given values, such as a default that the API
+// server
 // fills in.
 func (f field) ignoreIfOneOf(values ...string) {
 	if slices.Contains(values, f.peekText()) {
@@ -254,7 +255,8 @@ func (f field) markRestLost() {
 	}
 }
 
-// accessRestrictions returns the paths and values of the policy's fields that may restrict access. It records no verdicts.
+// accessRestrictions returns the paths and values of the policy's fields that may restrict access. It records no
+// verdicts.
 func (f field) accessRestrictions() (out []string) {
 	m, isMap := f.value.(Map)
 	switch {

@@ -11,7 +11,7 @@ import (
 
 // rateLimit is a converted rate limit rule. Its fields are exported so that routePlan.key can marshal them.
 type rateLimit struct {
-	Spec      Map          // an element of an AccessPolicy's convertRateLimits
+	Spec      Map          // an element of an AccessPolicy's rateLimits
 	Selectors []routeMatch // the limit counts requests that match any selector; nil means all requests
 	Local     bool
 }

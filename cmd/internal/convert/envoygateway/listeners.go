@@ -66,7 +66,8 @@ func (c *converter) adjustHTTP3(g *parent, fleet Map) {
 	}
 }
 
-// commonFleetSettings returns the EnvoyFleet fields on which all listeners of a Gateway agree. It marks the remaining fields
+// commonFleetSettings returns the EnvoyFleet fields on which all listeners of a Gateway agree. It marks the remaining
+// fields
 // as lost.
 func (c *converter) commonFleetSettings(listeners []*listener) Map {
 	all, common := Map{}, Map{}
@@ -115,7 +116,8 @@ func (c *converter) markSettingLost(name string, listeners []*listener) {
 func (c *converter) perPortValidation(g *parent, listeners []*listener) (ports []Map) {
 	seen, mixed := map[string]string{}, map[string]bool{}
 	for _, l := range listeners {
-		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" && first != jsonKey(c.clientPolicyOf(l).clientCertValidation) {
+		if first, ok := seen[l.port]; ok && l.protocol == "HTTPS" &&
+			first != jsonKey(c.clientPolicyOf(l).clientCertValidation) {
 			mixed[l.port] = true
 		} else if l.protocol == "HTTPS" {
 			seen[l.port] = jsonKey(c.clientPolicyOf(l).clientCertValidation)

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// routeMatch is an HTTPRoute match with defaults applied. Its fields are exported so that routePlan.key can marshal them.
+// routeMatch is an HTTPRoute match with defaults applied. Its fields are exported so that routePlan.key can marshal
+// them.
 type routeMatch struct {
 	Path           matchCondition
 	Method         string                    // empty matches any method
@@ -22,7 +23,8 @@ type matchCondition struct{ Type, Value string }
 var matchAll = parseMatch(nil)
 
 func parseMatch(spec Map) routeMatch {
-	m := routeMatch{Method: text(spec["method"]), Headers: map[string]matchCondition{}, Query: map[string]matchCondition{},
+	m := routeMatch{Method: text(spec["method"]), Headers: map[string]matchCondition{},
+		Query: map[string]matchCondition{},
 		Path: matchCondition{cmp.Or(text(valueAt(spec, "path", "type")), "PathPrefix"),
 			cmp.Or(text(valueAt(spec, "path", "value")), "/")}}
 	if m.Path.Type == "PathPrefix" {
@@ -128,7 +130,8 @@ func (m routeMatch) covers(other routeMatch) bool {
 	return relation == overlapping && both.equal(other)
 }
 
-// comparePrecedence orders matches by Gateway API precedence: the greater match wins. The result is not meaningful for regular
+// comparePrecedence orders matches by Gateway API precedence: the greater match wins. The result is not meaningful for
+// regular
 // expression paths.
 func (m routeMatch) comparePrecedence(other routeMatch) int {
 	rank := func(m routeMatch) []int {

@@ -89,7 +89,8 @@ func conflictingSetting(a, b *listener, ofA, ofB *clientPolicy) string {
 	return ""
 }
 
-// denyConflictingListeners denies requests on the listeners that Envoy Gateway does not serve, because an older Gateway has the
+// denyConflictingListeners denies requests on the listeners that Envoy Gateway does not serve, because an older Gateway
+// has the
 // same port and hostname. If the creation times are unknown, it denies requests on both listeners.
 func (c *converter) denyConflictingListeners(g *parent, older []*listener) {
 	for _, l := range g.allListeners() {

@@ -160,7 +160,8 @@ func (s *securityPolicy) l4AccessSpec(l *listener) Map {
 
 // writeTrafficPolicy adds a TrafficPolicy.
 func (c *converter) writeTrafficPolicy(n *convert.Notes, namespace, name string, spec, target Map) {
-	c.addOutputObject(n, convert.FleetgateAPI, "TrafficPolicy", namespace, c.reserveName("TrafficPolicy", namespace, name),
+	c.addOutputObject(n, convert.FleetgateAPI, "TrafficPolicy", namespace,
+		c.reserveName("TrafficPolicy", namespace, name),
 		mergeMaps(spec, Map{"targetRefs": []Map{target}}))
 }
 

@@ -33,7 +33,8 @@ func (p *routePlan) key() string {
 	parts := []any{trafficOverrides(p.gatewayTraffic, p.routeTraffic)}
 	for _, r := range p.rules {
 		parts = append(parts, r.denyReason, fmt.Sprint(r.accessPolicies, r.externalAuth), r.cors,
-			trafficOverrides(p.routeTraffic, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders, r.responseHeaders)
+			trafficOverrides(p.routeTraffic, r.trafficSpec), r.retryAndTimeouts, r.limits, r.requestHeaders,
+			r.responseHeaders)
 	}
 	return jsonKey(parts)
 }
@@ -83,7 +84,8 @@ func effectiveTraffic(above, own *convertedTrafficPolicy) *convertedTrafficPolic
 		return cmp.Or(own, above, &convertedTrafficPolicy{})
 	}
 	out := &convertedTrafficPolicy{fieldTracker: own.fieldTracker, spec: mergeMaps(above.spec, own.spec),
-		routeRuleFields: mergeMaps(above.routeRuleFields, own.routeRuleFields), limits: slices.Concat(above.limits, own.limits)}
+		routeRuleFields: mergeMaps(above.routeRuleFields, own.routeRuleFields),
+		limits:          slices.Concat(above.limits, own.limits)}
 	if above.denyReason != "" {
 		out.fieldTracker = above.fieldTracker
 	}

@@ -25,7 +25,8 @@ func (c *converter) portOf(service objectRef, number any) (target objectRef, kno
 // addPortSettings adds fields to the TrafficPolicy of a Service port, which all users of the port share. If the policy
 // already has a different value for any field, it adds nothing and returns false.
 func (c *converter) addPortSettings(n *convert.Notes, port objectRef, fields Map) bool {
-	spec := c.portPolicies.Of(convert.Port{Namespace: port.namespace, Service: port.name, Name: port.section}, n, c.reserveName)
+	spec := c.portPolicies.Of(convert.Port{Namespace: port.namespace, Service: port.name, Name: port.section}, n,
+		c.reserveName)
 	for name, value := range fields {
 		if spec[name] != nil && jsonKey(spec[name]) != jsonKey(value) {
 			return false
@@ -35,14 +36,16 @@ func (c *converter) addPortSettings(n *convert.Notes, port objectRef, fields Map
 	return true
 }
 
-// convertUnverifiedTLS returns the convertUnverifiedTLS field of a TrafficPolicy, if a Backend skips certificate verification and
+// convertUnverifiedTLS returns the unverifiedTLS field of a TrafficPolicy, if a Backend skips certificate
+// verification and
 // becomes a Service. Otherwise it returns nil.
 func convertUnverifiedTLS(tls field, endpoints []field) Map {
 	if valueAt(tls.value, "insecureSkipVerify") != true {
 		return nil
 	}
 	for _, e := range endpoints {
-		if valueAt(e.value, "fqdn") != nil && !serviceDNSNamePattern.MatchString(normalizedHostname(e.at("fqdn.hostname"))) {
+		if valueAt(e.value, "fqdn") != nil &&
+			!serviceDNSNamePattern.MatchString(normalizedHostname(e.at("fqdn.hostname"))) {
 			return nil
 		}
 	}
@@ -75,7 +78,8 @@ func (r *route) allowUnverifiedTLS() {
 }
 
 // l4TrafficPolicyFields are the TrafficPolicy fields that apply to the connections of an L4 route.
-var l4TrafficPolicyFields = []string{"loadBalancing", "proxyProtocol", "healthCheck", "outlierDetection", "connectTimeout",
+var l4TrafficPolicyFields = []string{"loadBalancing", "proxyProtocol", "healthCheck", "outlierDetection",
+	"connectTimeout",
 	"tcpKeepalive", "circuitBreaker"}
 
 // convertL4Traffic converts the BackendTrafficPolicy of a TCP, TLS or UDP route. A TrafficPolicy cannot target an L4

@@ -169,7 +169,8 @@ func convertWorkload(k field) Map {
 	} else if hpa.isSet() {
 		w.at("replicas").markNoEffect("the autoscaler decides")
 		out["autoscaling"] = compact(Map{"minReplicas": hpa.at("minReplicas").takeValue(),
-			"maxReplicas": hpa.at("maxReplicas").takeValue(), "targetCPUUtilization": targetCPUUtilization(hpa.at("metrics"))})
+			"maxReplicas":          hpa.at("maxReplicas").takeValue(),
+			"targetCPUUtilization": targetCPUUtilization(hpa.at("metrics"))})
 	} else {
 		out["replicas"] = w.at("replicas").takeValue()
 	}

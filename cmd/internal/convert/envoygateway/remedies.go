@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// remediesByFieldName holds advice for the fields that have no counterpart in Fleetgate, keyed by the last element of their path.
+// remediesByFieldName holds advice for the fields that have no counterpart in Fleetgate, keyed by the last element of
+// their path.
 var remediesByFieldName = map[string]string{
 	"csrf":                "check the header Origin in the application, or in a server of forward authentication",
 	"faultInjection":      "inject faults in the backend, or with a rule that has a directResponse",
@@ -39,8 +40,10 @@ func remedyFor(path string) string {
 	return "Fleetgate has no such setting. Check whether you can do without it"
 }
 
-// sourcePathsByOutputField maps fields of a TrafficPolicy, an EnvoyFleet or a rule to the Envoy Gateway fields that they come from.
-var sourcePathsByOutputField = map[string]string{"connectionLimit": "connection.connectionLimit", "clientTimeouts": "timeout",
+// sourcePathsByOutputField maps fields of a TrafficPolicy, an EnvoyFleet or a rule to the Envoy Gateway fields that
+// they come from.
+var sourcePathsByOutputField = map[string]string{"connectionLimit": "connection.connectionLimit",
+	"clientTimeouts":           "timeout",
 	"headers":                  "headers.withUnderscoresAction",
 	"forwardClientCertificate": "headers.xForwardedClientCert", "loadBalancing": "loadBalancer",
 	"healthCheck": "healthCheck.active", "outlierDetection": "healthCheck.passive", "errorPages": "responseOverride",

@@ -101,7 +101,8 @@ func (e example) checkTranslation(t *testing.T, result *convert.Result) string {
 // object returns a manifest. name is NAME or NAMESPACE/NAME.
 func object(kind, name, spec string) string {
 	version, namespace := convert.GatewayAPI, "default"
-	if slices.ContainsFunc(Origin.Kinds, func(k convert.Kind) bool { return k.Name == kind && k.Group == envoyGatewayGroup }) {
+	if slices.ContainsFunc(Origin.Kinds,
+		func(k convert.Kind) bool { return k.Name == kind && k.Group == envoyGatewayGroup }) {
 		version = envoyGatewayGroup + "/v1alpha1"
 	}
 	if before, after, ok := strings.Cut(name, "/"); ok {
@@ -139,7 +140,8 @@ func onEdge(kind, section, spec string) string {
 // proxyClass returns the GatewayClass "own" with an EnvoyProxy.
 func proxyClass(spec string) string {
 	return object("EnvoyProxy", "system/proxy", spec) + "---\napiVersion: " + convert.GatewayAPI +
-		"\nkind: GatewayClass\nmetadata: {name: own}\nspec: {controllerName: " + envoyGatewayGroup + "/gatewayclass-controller, " +
+		"\nkind: GatewayClass\nmetadata: {name: own}\nspec: {controllerName: " + envoyGatewayGroup +
+		"/gatewayclass-controller, " +
 		"parametersRef: {group: " + envoyGatewayGroup + ", kind: EnvoyProxy, namespace: system, name: proxy}}\n"
 }
 

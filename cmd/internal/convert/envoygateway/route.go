@@ -23,7 +23,7 @@ type route struct {
 
 // attachment is a listener that a parentRef selects.
 type attachment struct {
-	parentRefIndex int       // index into the route's convertParentRefs
+	parentRefIndex int       // index into the route's parentRefs
 	listener       *listener // nil if the parent is not in the input, or has no such listener
 	parentUnknown  bool      // the parent is not in the input
 }
@@ -145,7 +145,7 @@ func (c *converter) writeRouteCopy(n *convert.Notes, r *route, p *routePlan) {
 	copied.SetName(name)
 	copied.SetAPIVersion(convert.GatewayAPI)
 	copied.SetLabels(labels.Merge(copied.GetLabels(), labels.Set{copyLabel: "envoy-gateway"}))
-	spec := copied.Object["spec"].(Map) // The spec exists, because the route has convertParentRefs.
+	spec := copied.Object["spec"].(Map) // The spec exists, because the route has parentRefs.
 	var denial string
 	spec["parentRefs"], denial = c.convertParentRefs(n, r, p.attachments)
 	if r.Uncertainty != "" {
@@ -182,7 +182,8 @@ func (w ruleWriter) writeTrafficPolicies(p *routePlan, rules [][]Map) {
 	for i, parts := range rules {
 		for _, rule := range parts {
 			if own, name := trafficOverrides(p.routeTraffic, p.rules[i].trafficSpec), text(rule["name"]); len(own) > 0 {
-				w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName+"-"+name, own, convert.Target(kind, w.outputRouteName, name))
+				w.writeTrafficPolicy(w.notes, namespace, w.outputRouteName+"-"+name, own,
+					convert.Target(kind, w.outputRouteName, name))
 			}
 		}
 	}
@@ -201,7 +202,8 @@ func inheritHostnames(n *convert.Notes, spec Map, attachments []attachment) {
 	spec["hostnames"] = sortedSet(hostnames)
 }
 
-// convertParentRefs returns the convertParentRefs for the given attachments of a route. If requests must be denied, it also returns
+// convertParentRefs returns the parentRefs for the given attachments of a route. If requests must be denied, it
+// also returns
 // the reason.
 func (c *converter) convertParentRefs(n *convert.Notes, r *route, attachments []attachment) (out []Map, denial string) {
 	count := func(all []attachment, index int) int {

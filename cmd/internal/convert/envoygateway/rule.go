@@ -21,7 +21,8 @@ type ruleWriter struct {
 	sharedNames     map[string]string // names of the objects that the rules share, keyed by content
 }
 
-// convertRule applies a plan to a rule, and returns the resulting rules. If denial is not empty, it is the reason why all
+// convertRule applies a plan to a rule, and returns the resulting rules. If denial is not empty, it is the reason why
+// all
 // rules must deny requests.
 func (w ruleWriter) convertRule(index int, rule Map, p rulePlan, parts []rulePart, denial string) []Map {
 	w.convertFilters(rule, rule)

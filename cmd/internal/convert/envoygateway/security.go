@@ -31,7 +31,8 @@ func (c *converter) convertSecurityPolicy(o convert.Object) (*securityPolicy, fi
 	s := &securityPolicy{fieldTracker: spec.fieldTracker, mergesWithParent: spec.at("mergeType").isSet(),
 		cors: convertCORS(spec.at("cors")), accessPolicyNames: map[string]string{}}
 	spec.at("mergeType").markDifferent("requests pass the checks of both policies, also where they set the same field")
-	methods := compact(Map{"basic": s.convertBasicAuth(spec.at("basicAuth")), "apiKey": s.convertAPIKeyAuth(spec.at("apiKeyAuth")),
+	methods := compact(Map{"basic": s.convertBasicAuth(spec.at("basicAuth")),
+		"apiKey":  s.convertAPIKeyAuth(spec.at("apiKeyAuth")),
 		"forward": c.convertExtAuth(s, spec.at("extAuth"))})
 	if oidc := spec.at("oidc"); oidc.isSet() {
 		methods["oidc"] = s.convertOIDC(oidc, spec.at("jwt"))
@@ -66,7 +67,8 @@ func convertCORS(f field) Map {
 			origin.markLost("an origin has the scheme http or https. Let the backend answer the preflights of this one")
 		}
 	}
-	out := compact(Map{"allowOrigins": normalizeCORSList(origins), "allowMethods": normalizeCORSList(f.at("allowMethods").takeTexts()),
+	out := compact(Map{"allowOrigins": normalizeCORSList(origins),
+		"allowMethods":     normalizeCORSList(f.at("allowMethods").takeTexts()),
 		"allowHeaders":     normalizeCORSList(f.at("allowHeaders").takeTexts()),
 		"exposeHeaders":    distinct(f.at("exposeHeaders").takeTexts()),
 		"allowCredentials": f.at("allowCredentials").takeValue(), "maxAge": f.at("maxAge").takeSeconds()})
@@ -82,7 +84,8 @@ func convertCORS(f field) Map {
 	return out
 }
 
-// normalizeCORSList normalizes a list as the schema requires: without duplicates, and with "*" only as the sole element.
+// normalizeCORSList normalizes a list as the schema requires: without duplicates, and with "*" only as the sole
+// element.
 func normalizeCORSList(values []string) []string {
 	if slices.Contains(values, "*") {
 		return []string{"*"}
@@ -184,7 +187,8 @@ func (c *converter) convertExtAuth(s *securityPolicy, f field) Map {
 	return nil
 }
 
-// resolveAuthServer returns the external authorization server. If the server cannot be used, it marks the field as lost.
+// resolveAuthServer returns the external authorization server. If the server cannot be used, it marks the field as
+// lost.
 func (c *converter) resolveAuthServer(service field) *backend {
 	all := backendRefFields(service)
 	if len(all) != 1 {

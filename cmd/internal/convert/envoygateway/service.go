@@ -48,7 +48,8 @@ func (k *gatewayClass) convertService(f, family field) Map {
 	return compactOrNil(mergeMaps(out, convertIPFamilies(family, patch.at("spec"))))
 }
 
-// patchedServiceMetadata returns the labels or the annotations of a Service with its patch applied, or nil if there are none.
+// patchedServiceMetadata returns the labels or the annotations of a Service with its patch applied, or nil if there are
+// none.
 func patchedServiceMetadata(service field, name, difference string) Map {
 	var out Map
 	for _, f := range []field{service.at(name), service.at("patch.value.metadata." + name)} {
@@ -76,7 +77,7 @@ func reportNodePorts(allocate field, guarded bool) {
 	}
 }
 
-// convertIPFamilies returns the ipFamilyPolicy and convertIPFamilies fields of a Service.
+// convertIPFamilies returns the ipFamilyPolicy and ipFamilies fields of a Service.
 func convertIPFamilies(family, patched field) Map {
 	policy, names := patched.at("ipFamilyPolicy").takeText(), patched.at("ipFamilies").takeTexts()
 	switch own := family.takeText(); {
@@ -110,7 +111,8 @@ func reportPatchedFields(spec field, replacesLists bool) {
 	}
 }
 
-// patchHidesListener reports whether a port patch may keep clients from reaching the port's listener. Envoy Gateway's pods
+// patchHidesListener reports whether a port patch may keep clients from reaching the port's listener. Envoy Gateway's
+// pods
 // listen on the Service port, or on the Service port plus 10,000.
 func patchHidesListener(port Map) bool {
 	own := atoi(text(port["port"]))

@@ -9,13 +9,15 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 )
 
-// convertTLSSettings returns the tls field of an EnvoyFleet. It omits settings that have no effect, since Fleetgate rejects
+// convertTLSSettings returns the tls field of an EnvoyFleet. It omits settings that have no effect, since Fleetgate
+// rejects
 // them.
 func convertTLSSettings(f field) Map {
 	if alpn := f.at("alpnProtocols"); !slices.Equal(alpn.takeTexts(), []string{"h2", "http/1.1"}) {
 		alpn.markDifferent("listeners always offer h2 and http/1.1")
 	}
-	oldest, newest := omitDefault(f.at("minVersion").takeText(), "Auto"), omitDefault(f.at("maxVersion").takeText(), "Auto")
+	oldest, newest := omitDefault(f.at("minVersion").takeText(), "Auto"),
+		omitDefault(f.at("maxVersion").takeText(), "Auto")
 	var ciphers []string
 	if oldest == "1.3" {
 		f.at("ciphers").markNoEffect("the suites of TLS 1.3 cannot be chosen")
@@ -54,7 +56,8 @@ func supportedTLSAlgorithms(f field, known []string) (out []string) {
 	return distinct(out)
 }
 
-// convertClientValidation returns the client certificate validation for a Gateway's tls.frontend, or nil if there is none.
+// convertClientValidation returns the client certificate validation for a Gateway's tls.frontend, or nil if there is
+// none.
 func convertClientValidation(f field) Map {
 	if !f.isSet() {
 		return nil

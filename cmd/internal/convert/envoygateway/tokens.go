@@ -146,7 +146,8 @@ func (c *converter) convertJWKS(s *securityPolicy, provider field) Map {
 	return Map{"configMapRef": Map{"name": s.jwksConfigMapName()}}
 }
 
-// markProviderBackendLost marks the backendRefs and backendSettings of an identity provider as lost. The loss is safe, because
+// markProviderBackendLost marks the backendRefs and backendSettings of an identity provider as lost. The loss is safe,
+// because
 // the provider's URL and certificate still identify it.
 func markProviderBackendLost(f field) {
 	for _, server := range backendRefFields(f) {
@@ -183,7 +184,8 @@ func (c *converter) configMapRef(f field, usual string) Map {
 // redirectURLPattern matches a redirect URL, which may contain Envoy command operators, and captures its path.
 var redirectURLPattern = regexp.MustCompile(`^[^/]*//[^/]*(/.*)$`)
 
-// convertOIDC converts the oidc field of a SecurityPolicy. jwt is the policy's jwt field, which Envoy Gateway uses to read the
+// convertOIDC converts the oidc field of a SecurityPolicy. jwt is the policy's jwt field, which Envoy Gateway uses to
+// read the
 // claims of a session.
 func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 	callback := "/oauth2/callback"
@@ -218,14 +220,16 @@ func (s *securityPolicy) convertOIDC(f, jwt field) Map {
 	scopes := slices.DeleteFunc(f.at("scopes").takeTexts(), func(scope string) bool { return scope == "openid" })
 	out := compact(Map{"issuer": f.at("provider.issuer").takeText(), "clientID": f.at("clientID").takeText(),
 		"clientIDRef": compactOrNil(idRef), "secretRef": s.secretRef(f.at("clientSecret")), "scopes": scopes,
-		"callbackPath": callback,
-		"logoutPath":   cmp.Or(f.at("logoutPath").takeText(), "/logout"), "claimHeaders": convertSessionClaimHeaders(f, jwt),
+		"callbackPath":       callback,
+		"logoutPath":         cmp.Or(f.at("logoutPath").takeText(), "/logout"),
+		"claimHeaders":       convertSessionClaimHeaders(f, jwt),
 		"forwardAccessToken": f.at("forwardAccessToken").takeValue()})
 	f.markDifferent("users log in again. Only a GET that accepts HTML is sent to the provider; other requests get 401")
 	return out
 }
 
-// convertSessionClaimHeaders converts a JWT provider that reads the cookies of an OIDC login, and returns its claim headers.
+// convertSessionClaimHeaders converts a JWT provider that reads the cookies of an OIDC login, and returns its claim
+// headers.
 func convertSessionClaimHeaders(oidc, jwt field) []Map {
 	if !jwt.isSet() {
 		return nil

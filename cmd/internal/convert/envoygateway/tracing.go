@@ -48,7 +48,8 @@ func (t *tracingConfig) policySpec(collector Map) Map {
 	return Map{"tracing": mergeMaps(t.spec, Map{"provider": Map{"backendRef": collector}})}
 }
 
-// resolveCollector returns the backend that receives spans or logs. It returns nil unless there is exactly one backend and
+// resolveCollector returns the backend that receives spans or logs. It returns nil unless there is exactly one backend
+// and
 // that backend can be converted.
 func (c *converter) resolveCollector(f field) *backend {
 	switch all := backendRefFields(f); {

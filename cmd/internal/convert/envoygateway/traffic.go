@@ -30,8 +30,9 @@ var resetValues = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages":
 
 func (c *converter) convertTraffic(o convert.Object) (*convertedTrafficPolicy, field) {
 	spec := c.readSpec(o, "spec.rateLimit")
-	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker, mergesWithGateway: spec.at("mergeType").takeText() != "",
-		limits: convertRateLimits(spec.at("rateLimit"))}
+	t := &convertedTrafficPolicy{fieldTracker: spec.fieldTracker,
+		mergesWithGateway: spec.at("mergeType").takeText() != "",
+		limits:            convertRateLimits(spec.at("rateLimit"))}
 	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
 	t.spec = compact(Map{
 		"loadBalancing":         loadBalancing(spec.at("loadBalancer")),

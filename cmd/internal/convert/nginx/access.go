@@ -247,7 +247,8 @@ func (ing *ingress) accessForPath(path string) *accessSettings {
 		return a
 	}
 	if a.withoutAuth == nil {
-		a.withoutAuth = &accessSettings{addresses: a.addresses, rateLimits: a.rateLimits, rateLimitExemptPattern: a.rateLimitExemptPattern}
+		a.withoutAuth = &accessSettings{addresses: a.addresses, rateLimits: a.rateLimits,
+			rateLimitExemptPattern: a.rateLimitExemptPattern}
 	}
 	return a.withoutAuth
 }
@@ -288,7 +289,8 @@ func (c *conversion) policySetsFor(l *location) []conditionalPolicies {
 	a.policySets = []conditionalPolicies{{nil, slices.Concat(rest, checks)}}
 	if a.rateLimitExemptPattern != "" {
 		limits := []string{c.addAccessPolicy(ing, "limits", Map{"rateLimits": a.rateLimits})}
-		a.policySets = []conditionalPolicies{{headerRegexMatch("X-Forwarded-For", a.rateLimitExemptPattern), a.policySets[0].policyNames},
+		a.policySets = []conditionalPolicies{{headerRegexMatch("X-Forwarded-For", a.rateLimitExemptPattern),
+			a.policySets[0].policyNames},
 			{nil, slices.Concat(rest, limits, checks)}}
 	}
 	return a.policySets

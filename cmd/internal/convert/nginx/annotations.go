@@ -8,7 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// supportLevel says how well an annotation usually converts. The report may give a worse verdict for a particular value.
+// supportLevel says how well an annotation usually converts. The report may give a worse verdict for a particular
+// value.
 type supportLevel int
 
 const (
@@ -19,7 +20,8 @@ const (
 	supportExact
 )
 
-var verdictBySupport = map[supportLevel]convert.Verdict{supportDenied: convert.NotConverted, supportLost: convert.NotConverted,
+var verdictBySupport = map[supportLevel]convert.Verdict{supportDenied: convert.NotConverted,
+	supportLost:     convert.NotConverted,
 	supportNoEffect: convert.NoEffect, supportDifferent: convert.Different, supportExact: convert.Exact}
 
 // supportEntry describes how a group of annotations, or of ConfigMap keys, is converted.
@@ -54,7 +56,8 @@ var noticeableWhenDropped = []string{"auth-tls-verify-depth", "connection-proxy-
 // that obeys them.
 var removedAnnotations = supportEntry{
 	"global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs",
-	supportLost, "", "ingress-nginx ignores it from v1.12 on. If yours is older, write a global limit into an AccessPolicy"}
+	supportLost, "",
+	"ingress-nginx ignores it from v1.12 on. If yours is older, write a global limit into an AccessPolicy"}
 
 var (
 	annotationsByName        = indexByName(annotations)
@@ -82,84 +85,104 @@ const (
 // annotations lists every annotation that ingress-nginx documents. The table in the manual is generated from it.
 var annotations = []supportEntry{
 	// Paths and redirects.
-	{"use-regex", supportExact, "", "all paths of the host become RegularExpression matches that ignore case. A pattern " +
-		"that RE2 lacks, such as a lookahead, denies"},
+	{"use-regex", supportExact, "",
+		"all paths of the host become RegularExpression matches that ignore case. A pattern " +
+			"that RE2 lacks, such as a lookahead, denies"},
 	{"rewrite-target", supportExact, "", "URLRewrite, or a RouteFilter for groups. A target with a query or with other " +
 		"variables denies"},
 	{"x-forwarded-prefix", supportExact, "", "RequestHeaderModifier"},
 	{"upstream-vhost", supportExact, "", "URLRewrite, for a hostname without a port or a variable"},
 	{"server-alias", supportExact, "", "more hostnames"},
 	{"app-root", supportDifferent, "", "the redirect keeps the query"},
-	{"permanent-redirect temporal-redirect", supportDifferent, "", "the redirect keeps the query, even without $request_uri"},
+	{"permanent-redirect temporal-redirect", supportDifferent, "",
+		"the redirect keeps the query, even without $request_uri"},
 	{"permanent-redirect-code temporal-redirect-code", supportExact, "", "the redirect's status"},
 	{"ssl-redirect force-ssl-redirect", supportExact, "", "a second route, on the HTTP listener"},
 	{"preserve-trailing-slash", supportExact, "true", "with `false`, a RouteFilter removes the slash"},
 	{"from-to-www-redirect", supportExact, "", "a route for the other hostname"},
-	{"use-port-in-redirects", supportLost, "false", "redirects never name port 443. For another port, set it in the filter"},
+	{"use-port-in-redirects", supportLost, "false",
+		"redirects never name port 443. For another port, set it in the filter"},
 	{"relative-redirects", supportNoEffect, "false", "Fleetgate's redirects are absolute, and lead to the same place"},
 
 	// Access.
-	{"whitelist-source-range allowlist-source-range denylist-source-range", supportExact, "", "addresses of an AccessPolicy"},
+	{"whitelist-source-range allowlist-source-range denylist-source-range", supportExact, "",
+		"addresses of an AccessPolicy"},
 	{"auth-type auth-secret auth-realm", supportExact, "", "basic authentication. Digest, and a Secret of another " +
 		"namespace, deny"},
-	{"auth-secret-type", supportDenied, "auth-file", "write the users into one htpasswd file, in the key auth of the Secret"},
+	{"auth-secret-type", supportDenied, "auth-file",
+		"write the users into one htpasswd file, in the key auth of the Secret"},
 	{"auth-url", supportDifferent, "", "the server gets only the usual headers of the client, and no " +
 		"X-Auth-Request-Redirect: name others in requestHeaders. A Service gets the client's Host. The server's " +
 		"cookies are set whatever the backend answers"},
-	{"auth-signin", supportDifferent, "", "only a GET or HEAD that accepts text/html is redirected, others get 401. The " +
-		"page gets the whole URL to return to"},
+	{"auth-signin", supportDifferent, "",
+		"only a GET or HEAD that accepts text/html is redirected, others get 401. The " +
+			"page gets the whole URL to return to"},
 	{"auth-signin-redirect-param auth-response-headers enable-global-auth", supportExact, "", "forward authentication"},
 	{"auth-keepalive", supportDifferent, "", "idle connections to the server are kept, but their number is not limited"},
 	{"auth-keepalive-timeout", supportExact, "", "connectionIdleTimeout of the server's Service"},
-	{"auth-keepalive-requests auth-keepalive-share-vars", supportNoEffect, "", "connections are reused without a limit, " +
-		"and the server gets the request's X-Request-ID"},
+	{"auth-keepalive-requests auth-keepalive-share-vars", supportNoEffect, "",
+		"connections are reused without a limit, " +
+			"and the server gets the request's X-Request-ID"},
 	{"auth-always-set-cookie", supportNoEffect, "true", "the server's cookies are set whatever the backend answers"},
-	{"auth-cache-key auth-cache-duration", supportLost, "", "the server is asked about every request. Make sure that it " +
-		"can take that load"},
+	{"auth-cache-key auth-cache-duration", supportLost, "",
+		"the server is asked about every request. Make sure that it " +
+			"can take that load"},
 	{"auth-request-redirect", supportLost, "", "the server gets no X-Auth-Request-Redirect. Let it read X-Original-URL"},
 	{"auth-method", supportDenied, "GET", "the server is asked with GET. Make sure that it decides in the same way"},
-	{"auth-proxy-set-headers", supportDenied, "", "no fixed header can be sent to the server. Let it read X-Forwarded-Host " +
-		"and X-Forwarded-Uri, or put the values into the query of its path"},
+	{"auth-proxy-set-headers", supportDenied, "",
+		"no fixed header can be sent to the server. Let it read X-Forwarded-Host " +
+			"and X-Forwarded-Uri, or put the values into the query of its path"},
 	{"satisfy", supportDifferent, "all", "`any` becomes satisfy: Any. A wrong password is refused without asking the " +
 		"server, and a denied address cannot log in"},
-	{"limit-rps limit-rpm limit-burst-multiplier", supportDifferent, "", "excess requests get 429 instead of 503. Rate and " +
-		"burst are two limits, so a client can repeat its burst until it has used the rate of 60 periods"},
-	{"limit-whitelist limit-allowlist", supportDifferent, "", "only IPv4 clients are exempt, and none if a proxy in front " +
-		"adds to X-Forwarded-For"},
+	{"limit-rps limit-rpm limit-burst-multiplier", supportDifferent, "",
+		"excess requests get 429 instead of 503. Rate and " +
+			"burst are two limits, so a client can repeat its burst until it has used the rate of 60 periods"},
+	{"limit-whitelist limit-allowlist", supportDifferent, "",
+		"only IPv4 clients are exempt, and none if a proxy in front " +
+			"adds to X-Forwarded-For"},
 	{"limit-connections", supportLost, "0", "connections are not counted by client. Use rateLimits, or circuitBreaker"},
 	{"limit-rate limit-rate-after", supportLost, "0", "Fleetgate does not limit bandwidth. Limit it in the backend"},
 	{"enable-modsecurity enable-owasp-core-rules", supportDenied, "false", firewallNote},
 	{"modsecurity-transaction-id", supportNoEffect, "", "it only names entries in the log of ModSecurity"},
 	{"configuration-snippet server-snippet", supportExact, "", knownSnippetNote},
-	{"auth-snippet", supportNoEffect, "", "it may set the headers that the server gets anyway. Any other directive denies"},
+	{"auth-snippet", supportNoEffect, "",
+		"it may set the headers that the server gets anyway. Any other directive denies"},
 	{"modsecurity-snippet stream-snippet", supportDenied, "", unknownSnippetNote},
 
 	// TLS with clients.
-	{"ssl-passthrough", supportExact, "", "a TLS listener and a TLSRoute. If the host also requires authentication, the " +
-		"route denies all connections"},
+	{"ssl-passthrough", supportExact, "",
+		"a TLS listener and a TLSRoute. If the host also requires authentication, the " +
+			"route denies all connections"},
 	{"ssl-ciphers", supportDifferent, "", ownGatewayNote + ". Suites that Envoy lacks are left out"},
 	{"ssl-prefer-server-ciphers", supportNoEffect, "true", "Envoy always prefers its own order"},
-	{"auth-tls-secret", supportDifferent, "", ownGatewayNote + ". The handshake fails where nginx answers 400, chains of " +
-		"any depth pass, ca.crl is not read, and X-Forwarded-Client-Cert replaces the ssl-client headers"},
-	{"auth-tls-verify-client", supportDifferent, "on", "with `optional`, an untrusted certificate counts as none, and the " +
-		"backend must read X-Forwarded-Client-Cert. `optional_no_ca` denies"},
-	{"auth-tls-pass-certificate-to-upstream", supportDifferent, "false", "it is the field Cert of X-Forwarded-Client-Cert"},
+	{"auth-tls-secret", supportDifferent, "",
+		ownGatewayNote + ". The handshake fails where nginx answers 400, chains of " +
+			"any depth pass, ca.crl is not read, and X-Forwarded-Client-Cert replaces the ssl-client headers"},
+	{"auth-tls-verify-client", supportDifferent, "on",
+		"with `optional`, an untrusted certificate counts as none, and the " +
+			"backend must read X-Forwarded-Client-Cert. `optional_no_ca` denies"},
+	{"auth-tls-pass-certificate-to-upstream", supportDifferent, "false",
+		"it is the field Cert of X-Forwarded-Client-Cert"},
 	{"auth-tls-match-cn", supportExact, "", "a match on the subject in X-Forwarded-Client-Cert; others get 403"},
 	{"auth-tls-error-page", supportExact, "", "a redirect for requests without a trusted certificate"},
-	{"auth-tls-verify-depth", supportNoEffect, "", "chains of any depth pass, as they do without it. Use an authority whose " +
-		"path length is limited. `0` denies"},
+	{"auth-tls-verify-depth", supportNoEffect, "",
+		"chains of any depth pass, as they do without it. Use an authority whose " +
+			"path length is limited. `0` denies"},
 
 	// Backends.
 	{"backend-protocol", supportExact, "HTTP", "GRPC becomes a GRPCRoute. Without proxy-ssl-secret, HTTPS and GRPCS " +
 		"become unverifiedTLS for the Service's port, which the Gateway's EnvoyFleet allows. " +
 		"FCGI and AUTO_HTTP are not converted"},
-	{"proxy-ssl-secret", supportDifferent, "", ownGatewayNote + ", which presents the certificate. The backend is always " +
-		"verified, and all routes to its port use TLS"},
+	{"proxy-ssl-secret", supportDifferent, "",
+		ownGatewayNote + ", which presents the certificate. The backend is always " +
+			"verified, and all routes to its port use TLS"},
 	{"proxy-ssl-name", supportExact, "", "the hostname of the BackendTLSPolicy"},
-	{"proxy-ssl-verify proxy-ssl-server-name", supportNoEffect, "on", "with proxy-ssl-secret, backends are always verified, " +
-		"and always get SNI"},
-	{"proxy-ssl-ciphers proxy-ssl-protocols proxy-ssl-verify-depth", supportLost, "", "backends get TLS 1.2 or 1.3 with " +
-		"Envoy's suites, and chains of any depth pass. Restrict this in the backend"},
+	{"proxy-ssl-verify proxy-ssl-server-name", supportNoEffect, "on",
+		"with proxy-ssl-secret, backends are always verified, " +
+			"and always get SNI"},
+	{"proxy-ssl-ciphers proxy-ssl-protocols proxy-ssl-verify-depth", supportLost, "",
+		"backends get TLS 1.2 or 1.3 with " +
+			"Envoy's suites, and chains of any depth pass. Restrict this in the backend"},
 	{"fastcgi-index fastcgi-params-configmap", supportLost, "", "Envoy has no FastCGI. Put an HTTP server into the pod"},
 	{"proxy-http-version", supportLost, "1.1", "backends get HTTP/1.1. Make sure that this one understands it"},
 	{"connection-proxy-header", supportNoEffect, "", "Envoy writes Connection itself: it keeps connections alive, and " +
@@ -169,17 +192,20 @@ var annotations = []supportEntry{
 	{"proxy-connect-timeout", supportExact, "", "connectTimeout, of at most 2 minutes"},
 	{"proxy-read-timeout proxy-send-timeout", supportDifferent, "", "streamIdleTimeout, which counts silence in both " +
 		"directions, is the read timeout, or the send timeout if that is set and longer"},
-	{"proxy-next-upstream proxy-next-upstream-tries", supportDifferent, "", "statuses and failed connections are retried, " +
-		"but no timeout, and no request that the backend has begun to read"},
+	{"proxy-next-upstream proxy-next-upstream-tries", supportDifferent, "",
+		"statuses and failed connections are retried, " +
+			"but no timeout, and no request that the backend has begun to read"},
 	{"proxy-next-upstream-timeout", supportLost, "0", "retries have no time limit of their own. Set the rule's timeouts"},
 	{"load-balance", supportDifferent, "", "ewma becomes LeastRequest"},
-	{"upstream-hash-by", supportExact, "", "ConsistentHash, by one header, cookie or query parameter, or by the address. " +
-		"Other keys are not converted"},
+	{"upstream-hash-by", supportExact, "",
+		"ConsistentHash, by one header, cookie or query parameter, or by the address. " +
+			"Other keys are not converted"},
 	{"upstream-hash-by-subset", supportLost, "false", "a key leads to one endpoint. Make sure that it can take the load"},
 	{"upstream-hash-by-subset-size", supportNoEffect, "", "there are no subsets"},
 	{"mirror-target", supportDifferent, "", "the copy has the client's path and Host"},
 	{"mirror-host", supportLost, "", "the copy has the client's Host. Let the mirror accept it"},
-	{"mirror-request-body", supportLost, "on", "copies have the body, so there is no mirror. Add one if it may see bodies"},
+	{"mirror-request-body", supportLost, "on",
+		"copies have the body, so there is no mirror. Add one if it may see bodies"},
 
 	// Sessions and canaries.
 	{"affinity", supportDifferent, "", "sessions start anew at the move. Without sessionPersistence, the cookie has " +
@@ -194,8 +220,9 @@ var annotations = []supportEntry{
 	{"session-cookie-conditional-samesite-none", supportNoEffect, "false", "the cookie never has SameSite=None"},
 	{"session-cookie-change-on-failure", supportLost, "false", "a session moves when its endpoint is not ready. Set " +
 		"outlierDetection to move it after errors"},
-	{"canary", supportDifferent, "", "while the canary has no ready pod, its requests get 503. ingress-nginx sends them to " +
-		"the main backend"},
+	{"canary", supportDifferent, "",
+		"while the canary has no ready pod, its requests get 503. ingress-nginx sends them to " +
+			"the main backend"},
 	{"canary-weight canary-weight-total", supportExact, "", "weights in all rules for the port of the main Service"},
 	{"canary-by-header canary-by-header-value canary-by-header-pattern canary-by-cookie", supportExact, "",
 		"more rules in the route of the main Ingress"},
@@ -210,12 +237,14 @@ var annotations = []supportEntry{
 	{"cors-allow-methods cors-allow-headers cors-expose-headers cors-allow-credentials cors-max-age", supportExact, "",
 		"the CORS filter. The origin `*` gets no credentials, which browsers refuse from nginx too"},
 	{"custom-headers", supportExact, "", "ResponseHeaderModifier, with the ConfigMap's present content"},
-	{"custom-http-errors", supportDifferent, "", "these responses get a plain page in place of the default backend's page. " +
-		"Put your own into errorPages"},
+	{"custom-http-errors", supportDifferent, "",
+		"these responses get a plain page in place of the default backend's page. " +
+			"Put your own into errorPages"},
 	{"disable-proxy-intercept-errors", supportExact, "false", "no errorPages"},
 	{"proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to", supportLost, "off", setInBackendNote},
-	{"proxy-buffering proxy-request-buffering", supportNoEffect, "off", "Envoy streams bodies, so a slow client holds its " +
-		"connection to the backend"},
+	{"proxy-buffering proxy-request-buffering", supportNoEffect, "off",
+		"Envoy streams bodies, so a slow client holds its " +
+			"connection to the backend"},
 	{"client-body-buffer-size proxy-buffer-size proxy-buffers-number proxy-busy-buffers-size proxy-max-temp-file-size",
 		supportNoEffect, "", "Envoy streams bodies, and accepts 60 KiB of headers"},
 	{"http2-push-preload", supportNoEffect, "false", "nginx and browsers have dropped server push"},

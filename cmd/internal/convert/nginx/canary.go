@@ -44,7 +44,8 @@ func (cl *ingressClass) addCanary(ing *ingress) {
 func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngressPath) {
 	path, found := cmp.Or(p.Path, "/"), false
 	for _, key := range []locationKey{{path: path}, {path: path + "/"}, {path, true}} {
-		if s == nil || p.Backend.Service == nil || s.locationsByKey[key] == nil || s.locationsByKey[key].originalPath != path {
+		if s == nil || p.Backend.Service == nil || s.locationsByKey[key] == nil ||
+			s.locationsByKey[key].originalPath != path {
 			continue
 		}
 		l := s.locationsByKey[key]
@@ -138,7 +139,8 @@ func (k *canary) splits(sticky string) (out []canarySplit) {
 	return append(out, canarySplit{nil, total - weight, weight})
 }
 
-// stickyCookieName returns the name of the cookie that pins a session to the canary or to the main backend, or "". Without
+// stickyCookieName returns the name of the cookie that pins a session to the canary or to the main backend, or "".
+// Without
 // the cookie, the backend would be chosen anew for each request.
 func (k *canary) stickyCookieName(main *ingress) string {
 	if main.traffic.sessionCookieName == "" || strings.EqualFold(k.ingress.text("affinity-canary-behavior"), "legacy") {

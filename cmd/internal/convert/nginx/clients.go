@@ -104,7 +104,8 @@ func (t clientTLS) certificateCheck() (header Map, wrongSubject, noCertificate [
 		header, noCertificate = headerRegexMatch(clientCertHeaderName, ".+"), fixedRedirect(t.errorPageURL, 302)
 	}
 	if t.subjectRegex != "" {
-		header, wrongSubject = headerRegexMatch(clientCertHeaderName, t.subjectRegex), []filter{directResponse("forbidden", 403)}
+		header, wrongSubject = headerRegexMatch(clientCertHeaderName, t.subjectRegex),
+			[]filter{directResponse("forbidden", 403)}
 		if noCertificate == nil {
 			return header, nil, wrongSubject
 		}

@@ -70,8 +70,10 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 		parents = append(parents, g.parentRef("https", from))
 	}
 	rule := Map{"backendRefs": []Map{{"name": to.backend.Name, "port": to.backend.Port.Number}}}
-	request := slices.Concat(k.locationSnippet.inputHeaderEdits, k.requestHeaderEdits, k.locationSnippet.requestHeaderEdits)
-	response := k.responseHeaderEdits.withInnerBlock(k.serverSnippet.responseHeaderEdits).withInnerBlock(k.locationSnippet.responseHeaderEdits)
+	request := slices.Concat(k.locationSnippet.inputHeaderEdits, k.requestHeaderEdits,
+		k.locationSnippet.requestHeaderEdits)
+	response := k.responseHeaderEdits.withInnerBlock(k.serverSnippet.responseHeaderEdits).
+		withInnerBlock(k.locationSnippet.responseHeaderEdits)
 	for _, f := range slices.Concat(request.filters("Request"), response.filters("Response")) {
 		known, _ := rule["filters"].([]Map)
 		rule["filters"] = append(known, f.standard)

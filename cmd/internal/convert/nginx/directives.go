@@ -16,10 +16,12 @@ type directive struct {
 // String returns the name and the arguments, without quotes.
 func (d directive) String() string { return d.name + " " + strings.Join(d.args, " ") }
 
-// nextTokenRegexp matches the next token as nginx's ngx_conf_read_token reads it: a comment, one of the characters ;{}, a
+// nextTokenRegexp matches the next token as nginx's ngx_conf_read_token reads it: a comment, one of the characters ;{},
+// a
 // quoted word, or an unquoted word. A quote, a # or a closing brace is special only at the start of a word.
-var nextTokenRegexp = regexp.MustCompile(`(?s)^[ \t\r\n]*(?:(#[^\n]*)|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|` +
-	`((?:\$\{|\\.|[^ \t\r\n;{"'\\])(?:\$\{|\\.|[^ \t\r\n;{\\])*))`)
+var nextTokenRegexp = regexp.MustCompile(
+	`(?s)^[ \t\r\n]*(?:(#[^\n]*)|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|` +
+		`((?:\$\{|\\.|[^ \t\r\n;{"'\\])(?:\$\{|\\.|[^ \t\r\n;{\\])*))`)
 
 var unescaper = strings.NewReplacer(`\"`, `"`, `\'`, `'`, `\\`, `\`, `\t`, "\t", `\r`, "\r", `\n`, "\n")
 

@@ -95,7 +95,8 @@ func (ing *ingress) dnsSkipAnnotations() map[string]string {
 
 func (ing *ingress) reportDNSTarget(key string) {
 	switch {
-	case slices.ContainsFunc(ing.servers, func(s *server) bool { return s.gateway.hasMixedDNSTargets && s.httpListener == nil }):
+	case slices.ContainsFunc(ing.servers,
+		func(s *server) bool { return s.gateway.hasMixedDNSTargets && s.httpListener == nil }):
 		ing.notes.NotConverted(key, "external-dns reads it from the Gateway, whose Ingresses differ in it. Convert "+
 			"the Ingresses with the same target to a Gateway of their own, or create a DNSEndpoint")
 	case slices.ContainsFunc(ing.servers, func(s *server) bool { return s.httpListener != nil }):

@@ -44,11 +44,13 @@ func (c *conversion) readForwardAuth(ing *ingress) Map {
 	return Map{"forward": forward}
 }
 
-// redundantAuthHeaderDirective matches the directives that set a header which Fleetgate sends to every authorization server
+// redundantAuthHeaderDirective matches the directives that set a header which Fleetgate sends to every authorization
+// server
 // anyway.
-var redundantAuthHeaderDirective = regexp.MustCompile(`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
-	`X-(Forwarded|Original)-Method \$request_method|X-Forwarded-Proto \$scheme|X-Forwarded-Uri \$request_uri|` +
-	`X-Original-URL \$scheme://\$(http_)?host\$request_uri|X-(Forwarded-For|Real-IP) \$remote_addr)$`)
+var redundantAuthHeaderDirective = regexp.MustCompile(
+	`(?i)^proxy_set_header (X-Forwarded-Host \$(http_|best_http_)?host|` +
+		`X-(Forwarded|Original)-Method \$request_method|X-Forwarded-Proto \$scheme|X-Forwarded-Uri \$request_uri|` +
+		`X-Original-URL \$scheme://\$(http_)?host\$request_uri|X-(Forwarded-For|Real-IP) \$remote_addr)$`)
 
 // checkAuthSnippet returns an error if an auth-snippet does anything but set headers that the authorization server gets
 // anyway.

@@ -289,7 +289,8 @@ func (c *conversion) writeGateway(g *gateway) {
 				secret(cmp.Or(c.controller.defaultCertificate, "default-certificate"))}}})
 	}
 	listeners = append(listeners, g.streamListeners()...)
-	spec := Map{"gatewayClassName": c.controller.balancer.gatewayClassName, "listeners": listeners, "allowedListeners": fromAll}
+	spec := Map{"gatewayClassName": c.controller.balancer.gatewayClassName, "listeners": listeners,
+		"allowedListeners": fromAll}
 	if tls := g.tlsSpec(secret); len(tls) > 0 {
 		spec["tls"] = tls
 	}

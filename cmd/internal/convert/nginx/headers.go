@@ -145,7 +145,8 @@ func (all headerEdits) reportMissingInPreflights() {
 func (c *conversion) readGlobalHeaderEdits(k *controller) {
 	for _, name := range splitList(k.text("hide-headers")) {
 		if validHeaderName.MatchString(name) && envoy.CheckHeader(name) == nil {
-			k.responseHeaderEdits = append(k.responseHeaderEdits, headerEdit{actionHide, name, "", k.settings, "hide-headers"})
+			k.responseHeaderEdits = append(k.responseHeaderEdits,
+				headerEdit{actionHide, name, "", k.settings, "hide-headers"})
 		}
 	}
 	k.responseHeaderEdits = append(k.responseHeaderEdits, c.readHeaderConfigMap(k.settings, "add-headers", "")...)
@@ -206,7 +207,8 @@ func (s *server) responseEdits(l *location, secure bool) (out headerEdits) {
 	if l.backend != nil {
 		own = l.ingress.traffic.responseHeaderEdits
 	}
-	return append(out, l.ingress.controller.responseHeaderEdits.withInnerBlock(s.responseHeaderEdits).withInnerBlock(own)...)
+	return append(out,
+		l.ingress.controller.responseHeaderEdits.withInnerBlock(s.responseHeaderEdits).withInnerBlock(own)...)
 }
 
 // hstsValue returns the value of the Strict-Transport-Security header, or "" if HSTS is off.

@@ -98,7 +98,8 @@ func definesPrivateVariable(d directive) bool {
 	return strings.HasPrefix(variable, "$") && !variableUsedByNginx.MatchString(variable)
 }
 
-// perLocationDirectives lists the directives that ingress-nginx generates from annotations and writes into each location.
+// perLocationDirectives lists the directives that ingress-nginx generates from annotations and writes into each
+// location.
 var perLocationDirectives = []string{"proxy_read_timeout", "proxy_send_timeout", "proxy_connect_timeout",
 	"client_max_body_size"}
 
@@ -125,8 +126,9 @@ func (s *snippet) readPerLocationDirective(d directive, at nginxContext) bool {
 		return false
 	}
 	s.annotations = append(s.annotations, [2]string{annotation, value})
-	s.addPendingVerdict(convert.Different, d.name+" is converted like the annotation "+annotation+". With its own template, "+
-		"ingress-nginx refuses it as a duplicate")
+	s.addPendingVerdict(convert.Different,
+		d.name+" is converted like the annotation "+annotation+". With its own template, "+
+			"ingress-nginx refuses it as a duplicate")
 	return true
 }
 

@@ -43,7 +43,8 @@ func (b *loadBalancer) forceClusterIP(field, why string) {
 		"service in the EnvoyFleet "+classFleetNamespace+"/"+b.gatewayClassName+", and set its type to LoadBalancer")
 }
 
-// classFleetNamespace is the namespace of the GatewayClass's EnvoyFleet, which only Fleetgate's operators should change.
+// classFleetNamespace is the namespace of the GatewayClass's EnvoyFleet, which only Fleetgate's operators should
+// change.
 const classFleetNamespace = "fleetgate-system"
 
 // controllerService is a Service that exposes ingress-nginx.
@@ -55,7 +56,8 @@ type controllerService struct {
 // readBalancer converts the Service of ingress-nginx to a GatewayClass with an EnvoyFleet. It writes neither object if
 // the defaults are sufficient.
 func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalancer {
-	b := &loadBalancer{service: Map{}, gatewayClassName: convert.Name(c.GatewayClass, c.Gateway.Namespace, c.Gateway.Name)}
+	b := &loadBalancer{service: Map{}, gatewayClassName: convert.Name(c.GatewayClass, c.Gateway.Namespace,
+		c.Gateway.Name)}
 	all, invalid := c.controllerServices(k)
 	switch {
 	case !k.exists() && c.hasControllerWorkload():
@@ -88,7 +90,8 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *loadBalance
 		b.gatewayClassName = c.GatewayClass
 		return b
 	}
-	b.notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, b.gatewayClassName, Map{"service": b.service}))
+	b.notes.Add(convert.New(convert.FleetgateAPI, "EnvoyFleet", classFleetNamespace, b.gatewayClassName,
+		Map{"service": b.service}))
 	b.notes.Add(convert.New(convert.GatewayAPI, "GatewayClass", "", b.gatewayClassName, Map{
 		"controllerName": convert.ControllerName, "parametersRef": Map{"group": convert.FleetgateGroup,
 			"kind": "EnvoyFleet", "namespace": classFleetNamespace, "name": b.gatewayClassName}}))
@@ -117,7 +120,8 @@ func (c *conversion) controllerServices(k *controller) (all []controllerService,
 		if o.Decode(&e.service) != nil {
 			return nil, &o
 		}
-		if slices.ContainsFunc(e.service.Spec.Ports, func(p corev1.ServicePort) bool { return k.schemeOfServicePort(p) != "" }) ||
+		if slices.ContainsFunc(e.service.Spec.Ports,
+			func(p corev1.ServicePort) bool { return k.schemeOfServicePort(p) != "" }) ||
 			!k.exists() && e.service.Spec.Type == corev1.ServiceTypeLoadBalancer {
 			all = append(all, e)
 		}
@@ -168,7 +172,8 @@ func (w workload) targetPort(p corev1.ServicePort) int32 {
 	return 0
 }
 
-// schemeOfServicePort returns the protocol that nginx serves on the target of a Service port: "http", "https", or "" for any
+// schemeOfServicePort returns the protocol that nginx serves on the target of a Service port: "http", "https", or ""
+// for any
 // other.
 func (w workload) schemeOfServicePort(p corev1.ServicePort) string {
 	number := w.targetPort(p)
@@ -269,10 +274,12 @@ var (
 	descriptiveAnnotation = regexp.MustCompile(`(?i)neg-status|allocated-from-pool|vipHost|cattle\.io/|prometheus\.io/|` +
 		`digitalocean.com/load-balancer-id|^service\.kubernetes\.io/(backend-|firewall-|healthcheck|\w+-forwarding-)`)
 	healthCheckAnnotation = regexp.MustCompile(`(?i)health-?(check|probe)`)
-	// balancerIdentityAnnotation matches the annotations that identify one load balancer or its addresses. A second Service with the
+	// balancerIdentityAnnotation matches the annotations that identify one load balancer or its addresses. A second
+	// Service with the
 	// same annotations would take the load balancer or the addresses away from ingress-nginx.
-	balancerIdentityAnnotation = regexp.MustCompile(`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
-		`eip-allocations|port-id|ip(v[46])?-addresses|pip-name|pls-name|dns-label-name|shared-ip|sharing-key|ipam-ips`)
+	balancerIdentityAnnotation = regexp.MustCompile(
+		`(?i)^external-dns\.|(balancer[-.]?|/)(name|id|ips?|ipv[46]|hostname)$|` +
+			`eip-allocations|port-id|ip(v[46])?-addresses|pip-name|pls-name|dns-label-name|shared-ip|sharing-key|ipam-ips`)
 	// existingResourceAnnotation matches the annotations that bind a Service to an existing load balancer or to
 	// existing addresses. Those were created elsewhere, so the input does not show whether they are private.
 	existingResourceAnnotation = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
@@ -282,7 +289,8 @@ var (
 		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
 		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +
 		`^metallb\.[.\w]+/address-pool=`)
-	// carrierNATRange is the shared address space of RFC 6598. Like private addresses, it is unreachable from the internet.
+	// carrierNATRange is the shared address space of RFC 6598. Like private addresses, it is unreachable from the
+	// internet.
 	carrierNATRange = netip.MustParsePrefix("100.64.0.0/10")
 )
 

@@ -21,7 +21,8 @@ const (
 )
 
 // ingressControllerWords lists words that occur in the annotation prefixes of Ingress controllers.
-var ingressControllerWords = []string{"ingress", "nginx", "traefik", "haproxy", "konghq", "contour", "apisix", "zalando.org",
+var ingressControllerWords = []string{"ingress", "nginx", "traefik", "haproxy", "konghq", "contour", "apisix",
+	"zalando.org",
 	"networking.gke.io", "higress", "pomerium", "tailscale"}
 
 func ownerOfAnnotation(annotation string) annotationOwner {
@@ -57,7 +58,10 @@ func (ing *ingress) usesCertManager() bool { return len(ing.annotationsFor(certM
 // the given tools. The object's own annotations take precedence.
 func (ing *ingress) addObject(u *unstructured.Unstructured, owners ...annotationOwner) {
 	annotations := ing.annotationsFor(owners...)
-	maps.DeleteFunc(annotations, func(key, _ string) bool { return isDNSTargetAnnotation(key) || isSolverAnnotation(key) })
+	maps.DeleteFunc(annotations, func(key,
+		_ string) bool {
+		return isDNSTargetAnnotation(key) || isSolverAnnotation(key)
+	})
 	if own := u.GetAnnotations(); len(annotations) > 0 {
 		maps.Copy(annotations, own)
 		u.SetAnnotations(annotations)

@@ -176,7 +176,8 @@ func (c *conversion) addOnce(from *convert.Notes, apiVersion, kind, namespace, n
 	return c.sharedNames[key]
 }
 
-// addReferenceGrant adds a ReferenceGrant that lets objects of one kind and namespace refer to an object in another namespace.
+// addReferenceGrant adds a ReferenceGrant that lets objects of one kind and namespace refer to an object in another
+// namespace.
 func (c *conversion) addReferenceGrant(notes *convert.Notes, fromKind, fromNamespace, kind, namespace, name string) {
 	if fromNamespace == namespace {
 		return

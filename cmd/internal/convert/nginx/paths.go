@@ -184,7 +184,8 @@ var (
 	validReplacement = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@]|%[0-9A-Fa-f]{2}|\$\{[1-9]\})*$`)
 )
 
-// convertPathRewrite converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a fixed path, or a
+// convertPathRewrite converts nginx's `rewrite PATH TARGET`, which replaces the whole path. It returns a fixed path, or
+// a
 // RouteFilter if the target uses capture groups.
 func convertPathRewrite(path, target string) (fixed string, byGroups *filter, ok bool) {
 	pattern, ok := wholePathPattern(path)

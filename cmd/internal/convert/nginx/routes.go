@@ -70,7 +70,8 @@ func (c *conversion) writeIngress(ing *ingress) {
 	ing.reportToolAnnotations()
 }
 
-// draftRoutesForHost drafts the routes of an Ingress for one host. If HTTP and HTTPS have the same rules, one route serves both.
+// draftRoutesForHost drafts the routes of an Ingress for one host. If HTTP and HTTPS have the same rules, one route
+// serves both.
 func (c *conversion) draftRoutesForHost(ing *ingress, s *server, d *routeDrafts) {
 	http := routeDraft{parents: s.gateway.httpParentRefs(ing)}
 	if s.httpListener != nil {
@@ -90,7 +91,8 @@ func (c *conversion) draftRoutesForHost(ing *ingress, s *server, d *routeDrafts)
 	case s.httpsListener == nil || s.passthroughIngress != nil:
 		d.addRules(s.host, http, plain)
 	case s.httpListener != nil || !slices.EqualFunc(served, plain, sameRule):
-		d.addRules(s.host, routeDraft{parents: []Map{s.httpsListener.parentRef(ing)}, hiddenFromDNS: s.httpListener != nil}, served)
+		d.addRules(s.host, routeDraft{parents: []Map{s.httpsListener.parentRef(ing)},
+			hiddenFromDNS: s.httpListener != nil}, served)
 		d.addRules(s.host, routeDraft{parents: http.parents, suffix: "http"}, plain)
 	default:
 		d.addRules(s.host, routeDraft{parents: append(http.parents, s.httpsListener.parentRef(ing))}, served)
@@ -162,7 +164,8 @@ func (c *conversion) draftPassthrough(ing *ingress, s *server, d *routeDrafts) {
 	if port.Port == 0 {
 		port.Port = backend.Port.Number
 	}
-	d.add(s.host, routeDraft{kind: "TLSRoute", parents: []Map{s.httpsListener.parentRef(ing)}, hiddenFromDNS: s.httpListener != nil,
+	d.add(s.host, routeDraft{kind: "TLSRoute", parents: []Map{s.httpsListener.parentRef(ing)},
+		hiddenFromDNS: s.httpListener != nil,
 		rulesPerRoute: [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
 }
 

@@ -169,7 +169,8 @@ func (c *conversion) backendRefs(l *location, ch canarySplit, sticky string) (re
 		}
 	}
 	if ch.mainWeight > 0 {
-		add(c.backendRef(ing, cmp.Or(l.backendNamespace, ing.namespace), l.backend, ing.routeKind()), ch.mainWeight, "never")
+		add(c.backendRef(ing, cmp.Or(l.backendNamespace, ing.namespace), l.backend, ing.routeKind()), ch.mainWeight,
+			"never")
 	}
 	if ch.canaryWeight > 0 {
 		add(c.backendRef(ing, l.canary.ingress.namespace, l.canary.backend, ing.routeKind()), ch.canaryWeight, "always")

@@ -56,7 +56,7 @@ type location struct {
 	forcesRegex bool // the location makes all paths of its server regular expressions
 
 	fromSnippet         bool        // a server-snippet declares the location, so no annotation applies
-	triedFirst          bool        // a regular expression from a snippet, which nginx tries before the paths of Ingresses
+	triedFirst          bool        // a snippet's regular expression, which nginx tries before Ingress paths
 	responseHeaderEdits headerEdits // response header edits of a location from a snippet
 }
 

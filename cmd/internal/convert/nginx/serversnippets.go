@@ -146,7 +146,8 @@ func (s *server) reportOtherSnippets(first *ingress) {
 
 func (s *server) addSnippetLocation(owner *ingress, of snippet, declared snippetLocation) {
 	l := &location{locationKey: locationKey{declared.path, declared.modifier == "="}, ingress: owner,
-		originalPath: declared.path, localReply: declared.localReply, responseHeaderEdits: declared.responseHeaderEdits, fromSnippet: true}
+		originalPath: declared.path, localReply: declared.localReply, responseHeaderEdits: declared.responseHeaderEdits,
+		fromSnippet: true}
 	switch {
 	case declared.isExpression() || declared.modifier == "^~" && s.usesRegex:
 		l.triedFirst, l.match = true, pathMatch("RegularExpression", declared.pattern())

@@ -68,7 +68,8 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 	for _, f := range *s.pendingVerdicts {
 		from.recordVerdict(key, f.verdict, f.message)
 	}
-	differs := slices.ContainsFunc(*s.pendingVerdicts, func(f pendingVerdict) bool { return f.verdict != convert.NoEffect })
+	differs := slices.ContainsFunc(*s.pendingVerdicts,
+		func(f pendingVerdict) bool { return f.verdict != convert.NoEffect })
 	if s.hasEffect() && !differs {
 		from.recordVerdict(key, convert.Exact, "")
 	}
@@ -76,7 +77,8 @@ func readSnippet(from *settings, key string, at nginxContext) snippet {
 }
 
 func (s *snippet) hasEffect() bool {
-	return len(s.requestHeaderEdits)+len(s.responseHeaderEdits)+len(s.inputHeaderEdits)+len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil
+	return len(s.requestHeaderEdits)+len(s.responseHeaderEdits)+len(s.inputHeaderEdits)+
+		len(s.localReply)+len(s.locations) > 0 || s.redirectServer != nil
 }
 
 func (s *snippet) addPendingVerdict(verdict convert.Verdict, message string) {
@@ -137,11 +139,13 @@ func (s *snippet) bodyContentType() string {
 		return s.contentType
 	}
 	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declaredLocation.path, "$")))
-	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.source.configMap().validText("default-type", validLiteralValue),
+	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.source.configMap().validText("default-type",
+		validLiteralValue),
 		"text/html")
 	if s.declaredLocation.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
-		s.addPendingVerdict(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension "+
-			"of the requested path")
+		s.addPendingVerdict(convert.Different,
+			"its text is always "+chosen+", where nginx takes the type from the extension "+
+				"of the requested path")
 	}
 	return chosen
 }
@@ -221,8 +225,9 @@ func (s *snippet) editResponse(a headerAction, name, value string) {
 		s.addPendingVerdict(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to "+
 			"the backend")
 	case value != "" && !isLiteralValue(value):
-		s.addPendingVerdict(convert.NotConverted, name+" is not sent: a filter sets a line of ASCII, without variables. Send "+
-			"it from the backend")
+		s.addPendingVerdict(convert.NotConverted,
+			name+" is not sent: a filter sets a line of ASCII, without variables. Send "+
+				"it from the backend")
 	default:
 		s.responseHeaderEdits = append(s.responseHeaderEdits, headerEdit{a, name, value, s.source, s.sourceKey})
 	}
@@ -244,8 +249,9 @@ func (s *snippet) editRequest(list *headerEdits, name, value string) bool {
 		return false
 	case value != "" && !isLiteralValue(value): // a client could forge the header if it stayed
 		value = ""
-		s.addPendingVerdict(convert.NotConverted, name+" is removed: a filter sets a line of ASCII, without variables. Set "+
-			"it elsewhere")
+		s.addPendingVerdict(convert.NotConverted,
+			name+" is removed: a filter sets a line of ASCII, without variables. Set "+
+				"it elsewhere")
 	}
 	*list = append(*list, headerEdit{actionSet, name, value, s.source, s.sourceKey})
 	return true

@@ -35,7 +35,8 @@ func TestEverythingDocumentedHasAVerdict(t *testing.T) {
 	}
 }
 
-var fateNames = map[supportLevel]string{supportDenied: "denies", supportLost: "not converted", supportNoEffect: "no effect",
+var fateNames = map[supportLevel]string{supportDenied: "denies", supportLost: "not converted",
+	supportNoEffect:  "no effect",
 	supportDifferent: "different", supportExact: "exact"}
 
 func tableOf(head, quote string, entries []supportEntry) string {
@@ -67,7 +68,8 @@ func TestDocs(t *testing.T) {
 	}
 	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d are converted: %d exactly, "+
 		"and %d with a difference.\n%d need no conversion, %d are not converted, and %d deny.\n\n",
-		len(annotationsByName), n[supportExact]+n[supportDifferent], n[supportExact], n[supportDifferent], n[supportNoEffect], n[supportLost], n[supportDenied])
+		len(annotationsByName), n[supportExact]+n[supportDifferent], n[supportExact], n[supportDifferent],
+		n[supportNoEffect], n[supportLost], n[supportDenied])
 	all = append(all, removedAnnotations)
 	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", all))
 	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeys))

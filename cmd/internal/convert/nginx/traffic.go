@@ -36,14 +36,16 @@ func (c *conversion) readTraffic(ing *ingress) {
 	t.cors = readCORS(ing)
 	t.requestHeaderEdits = slices.Clone(c.controller.requestHeaderEdits)
 	for _, s := range ing.snippets {
-		t.requestHeaderEdits = slices.Concat(slices.DeleteFunc(slices.Clone(s.inputHeaderEdits), ing.access.authSetsHeader), t.requestHeaderEdits)
+		t.requestHeaderEdits = slices.Concat(slices.DeleteFunc(slices.Clone(s.inputHeaderEdits),
+			ing.access.authSetsHeader), t.requestHeaderEdits)
 		t.responseHeaderEdits = append(t.responseHeaderEdits, s.responseHeaderEdits...)
 		if !strings.HasPrefix(ing.backendProtocol(), "GRPC") {
 			// proxy_set_header does not apply to gRPC backends
 			t.requestHeaderEdits = append(t.requestHeaderEdits, s.requestHeaderEdits...)
 		}
 	}
-	t.responseHeaderEdits = append(t.responseHeaderEdits, c.readHeaderConfigMap(ing.settings, "custom-headers", ing.namespace)...)
+	t.responseHeaderEdits = append(t.responseHeaderEdits, c.readHeaderConfigMap(ing.settings, "custom-headers",
+		ing.namespace)...)
 	t.upstreamHost = strings.ToLower(ing.text("upstream-vhost"))
 	if isHostVariable(t.upstreamHost) {
 		t.upstreamHost = ""

@@ -168,7 +168,8 @@ func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api
 	return c
 }
 
-// payloadDifferences describes the change between two payloads. It cannot compare secrets, because only the newest payload of
+// payloadDifferences describes the change between two payloads. It cannot compare secrets, because only the newest
+// payload of
 // a secret is kept.
 func payloadDifferences(kind record.Kind, before, after []byte) []changes.Difference {
 	if kind == record.KindSecret {

@@ -44,7 +44,8 @@ func (v *RouteViews) Forget() {
 
 // Read returns the total number of parents of all live routes, and the routes that are not live, sorted. cacheKey
 // identifies the inputs of listRoutes and viewRoute. If it differs from the previous call's, Read drops the cache.
-func (v *RouteViews) Read(cacheKey string, listRoutes func() []record.Key, viewRoute func(record.Key) (api.Route, bool)) (live int,
+func (v *RouteViews) Read(cacheKey string, listRoutes func() []record.Key,
+	viewRoute func(record.Key) (api.Route, bool)) (live int,
 	others []api.Route) {
 	v.readMu.Lock()
 	defer v.readMu.Unlock()
@@ -56,7 +57,8 @@ func (v *RouteViews) Read(cacheKey string, listRoutes func() []record.Key, viewR
 }
 
 // Count is like Read, but only counts the routes.
-func (v *RouteViews) Count(cacheKey string, listRoutes func() []record.Key, viewRoute func(record.Key) (api.Route, bool)) api.Count {
+func (v *RouteViews) Count(cacheKey string, listRoutes func() []record.Key,
+	viewRoute func(record.Key) (api.Route, bool)) api.Count {
 	v.readMu.Lock()
 	defer v.readMu.Unlock()
 	v.update(cacheKey, listRoutes, viewRoute)
@@ -69,7 +71,8 @@ func (v *RouteViews) Count(cacheKey string, listRoutes func() []record.Key, view
 
 // update refreshes the cache for the routes that were passed to Touch, or for all routes if the cache is invalid. The
 // caller holds v.readMu.
-func (v *RouteViews) update(cacheKey string, listRoutes func() []record.Key, viewRoute func(record.Key) (api.Route, bool)) {
+func (v *RouteViews) update(cacheKey string, listRoutes func() []record.Key,
+	viewRoute func(record.Key) (api.Route, bool)) {
 	v.mu.Lock()
 	touched := v.touched
 	v.touched = map[record.Key]bool{} // routes that are touched from now on are examined next time

@@ -118,7 +118,8 @@ func (c *endpointCall) serve() error {
 	return contain.Call(c.log, "answering "+c.endpoint.Route, func() error { return c.endpoint.Handler.serve(c) })
 }
 
-// runSeriallyIfNeeded calls f. If the endpoint is Serial, it first waits until no other request to the endpoint is running.
+// runSeriallyIfNeeded calls f. If the endpoint is Serial, it first waits until no other request to the endpoint is
+// running.
 func (c *endpointCall) runSeriallyIfNeeded(f func(context.Context) error) error {
 	ctx := c.req.Context()
 	if c.endpoint.Serial {
@@ -136,7 +137,10 @@ func (c *endpointCall) runSeriallyIfNeeded(f func(context.Context) error) error 
 // result, so that a slow client does not delay other clients.
 func respondWith[A any](c *endpointCall, f func(context.Context) (A, error)) error {
 	var answer A
-	if err := c.runSeriallyIfNeeded(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
+	if err := c.runSeriallyIfNeeded(func(ctx context.Context) (err error) {
+		answer, err = f(ctx)
+		return err
+	}); err != nil {
 		return err
 	}
 	return c.respond(answer)

@@ -98,7 +98,8 @@ type Acks struct {
 	newestReportTerm uint64
 	mirror           mirror
 	subscriptions    map[string]*Subscription // by cluster
-	// startedAt is when this process started. Until proxyGoneAfter has passed since then, unknown proxies may still reconnect.
+	// startedAt is when this process started. Until proxyGoneAfter has passed since then, unknown proxies may still
+	// reconnect.
 	startedAt time.Time
 	// whether converged has set Convergence.Early, because proxies might still reconnect
 	answeredBeforeReconnects bool

@@ -43,7 +43,8 @@ func (RefusedError) HTTPStatus() int { return http.StatusConflict }
 func refusef(format string, args ...any) error { return RefusedError{fmt.Errorf(format, args...)} }
 
 // changeServedVersion changes which version of a route is served.
-func (v *Versions) changeServedVersion(ctx context.Context, key record.Key, q api.RollbackRequest) (none api.RollbackAnswer,
+func (v *Versions) changeServedVersion(ctx context.Context, key record.Key,
+	q api.RollbackRequest) (none api.RollbackAnswer,
 	err error) {
 	rec, err := v.Store.Get(key)
 	if err != nil {
@@ -100,7 +101,8 @@ func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVe
 }
 
 // undoRollback ends a rollback at the request of an operator.
-func (v *Versions) undoRollback(ctx context.Context, rec *store.Record, q api.RollbackRequest) (api.RollbackAnswer, error) {
+func (v *Versions) undoRollback(ctx context.Context, rec *store.Record, q api.RollbackRequest) (api.RollbackAnswer,
+	error) {
 	losses, err := v.checkLostAccessChecks(ctx, rec.Key, routeVersionsOf(rec), nil, q.Force)
 	if err != nil {
 		return api.RollbackAnswer{}, err
@@ -195,7 +197,8 @@ type rollbackDetails struct {
 	routeDeleted       bool // whether the version replaces a deleted route
 }
 
-// requestedRollbackDetails returns the details of the rollback that q requests. Fields that q leaves empty keep their values from the
+// requestedRollbackDetails returns the details of the rollback that q requests. Fields that q leaves empty keep their
+// values from the
 // current rollback.
 func requestedRollbackDetails(now routeVersions, q api.RollbackRequest, which string) rollbackDetails {
 	t := rollbackDetails{routeDeleted: now.newest == nil}

@@ -12,7 +12,8 @@ import (
 // endObsoleteRollbacks ends the rollbacks that have expired, or whose routes have changed. It also drops rollbacks that
 // a replica has prepared but never begun. To recognize those, it returns the time at which it first saw each prepared
 // rollback. The caller passes that map to the next call.
-func (v *Versions) endObsoleteRollbacks(ctx context.Context, oldFirstSeen map[store.Key]time.Time) (firstSeen map[store.Key]time.Time) {
+func (v *Versions) endObsoleteRollbacks(ctx context.Context,
+	oldFirstSeen map[store.Key]time.Time) (firstSeen map[store.Key]time.Time) {
 	const longest = 2 * rollbackTimeout
 	now := time.Now()
 	firstSeen = map[store.Key]time.Time{}

@@ -49,7 +49,8 @@ func usableAddresses(addresses []string) (out []string) {
 
 // renderDNSEndpoint builds the DNSEndpoint for a hostname. gateways holds the addresses to publish, by fleet. The
 // function drained returns the percentage by which a fleet is drained.
-func (s *Settings) renderDNSEndpoint(hostname string, gateways map[string][]string, drained func(string) int) *endpoint.Object {
+func (s *Settings) renderDNSEndpoint(hostname string, gateways map[string][]string,
+	drained func(string) int) *endpoint.Object {
 	out := &endpoint.Object{Hostname: hostname, Gateways: gateways}
 	for _, fleet := range slices.Sorted(maps.Keys(gateways)) {
 		for _, target := range gateways[fleet] {

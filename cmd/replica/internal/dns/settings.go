@@ -89,7 +89,8 @@ func (s *Settings) mayPublish(cluster, hostname string) bool {
 
 func canonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// isValidDNSName reports whether name is a valid DNS name. The Kubernetes check alone does not limit the length of labels.
+// isValidDNSName reports whether name is a valid DNS name. The Kubernetes check alone does not limit the length of
+// labels.
 func isValidDNSName(name string) bool {
 	return len(validation.IsDNS1123Subdomain(name)) == 0 && !hasLongLabel(name)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// routeLossWriteDelay delays the next write for a hostname that has lost a route, because another route may be about to replace
+// routeLossWriteDelay delays the next write for a hostname that has lost a route, because another route may be about to
+// replace
 // the lost one.
 const routeLossWriteDelay = 2 * time.Second
 

@@ -72,7 +72,8 @@ type Manager struct {
 	rollout atomic.Pointer[envoyRollout] // rollout is nil unless this replica leads.
 }
 
-// runForEachWrittenCluster runs a task for each member cluster while this replica is the cluster's writer, until ctx is done.
+// runForEachWrittenCluster runs a task for each member cluster while this replica is the cluster's writer, until ctx is
+// done.
 func (m *Manager) runForEachWrittenCluster(ctx context.Context, task func(context.Context, *registry.Cluster)) {
 	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
 		m.Writer.While(ctx, c.Name, func(ctx context.Context) { task(ctx, c) })

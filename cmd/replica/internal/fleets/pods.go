@@ -65,7 +65,8 @@ func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, e
 	return pod, err
 }
 
-// clusterLoadTimeout limits how long a pod waits for a newly started replica to load the pod's cluster. The pod then retries.
+// clusterLoadTimeout limits how long a pod waits for a newly started replica to load the pod's cluster. The pod then
+// retries.
 const clusterLoadTimeout = 5 * time.Second
 
 // GatewayOfAccount returns the Gateway whose fleet runs under a service account.

@@ -123,7 +123,8 @@ func (e *envoyRollout) gatherProgress() (out []fleet.Survey) {
 func (e *envoyRollout) grantUpdatePermissions(steps map[string]fleet.Step) {
 	ctx, cancel := context.WithTimeout(e.ctx, writerCallTimeout)
 	defer cancel()
-	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)), func(c string) bool { return e.unreachableClusters[c] })
+	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)),
+		func(c string) bool { return e.unreachableClusters[c] })
 	request := func(clusters []string) grantRequest {
 		q := grantRequest{Term: e.term}
 		for _, c := range clusters {

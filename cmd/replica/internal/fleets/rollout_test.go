@@ -24,7 +24,8 @@ func TestARolloutWaitsForAllReplicas(t *testing.T) {
 		if c.report != nil {
 			reported["b"] = *c.report
 		}
-		why := describeReplicaMismatch([]store.Replica{{ID: "a", Version: "2"}, {ID: "b", Version: c.version}}, reported, "v2")
+		why := describeReplicaMismatch([]store.Replica{{ID: "a", Version: "2"}, {ID: "b", Version: c.version}}, reported,
+			"v2")
 		if got, _, _ := strings.Cut(why, ":"); got != c.want {
 			t.Errorf("%q, want %q", why, c.want)
 		}

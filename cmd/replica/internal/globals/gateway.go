@@ -77,7 +77,8 @@ func (g gateway) describeLag() string {
 			return fmt.Sprintf("Envoy %s rejects %s, which may carry it", p.Name(), p.Rejected[at].Name)
 		}
 	}
-	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.countUpToDateProxies(), g.acks.Counted)
+	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.countUpToDateProxies(),
+		g.acks.Counted)
 }
 
 // countUpToDateProxies returns the number of proxies that run the current global policies. It subtracts the proxies

@@ -73,7 +73,8 @@ func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store
 	hasReports func() bool) *Term {
 	home := c.Home()
 	complete, _ := c.Store.IsComplete(home.Cluster) // Ignore the error: a store failure stops the replica anyway.
-	return &Term{Controller: c, propose: propose, hasReports: hasReports, homeClusterUnread: home.Cluster != "" && !complete,
+	return &Term{Controller: c, propose: propose, hasReports: hasReports, homeClusterUnread: home.Cluster != "" &&
+		!complete,
 		settledSince: map[string]time.Time{}}
 }
 

@@ -178,7 +178,8 @@ func TestStatusNamesWhatIsOpen(t *testing.T) {
 
 func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {
 	rejected := []xds.Rejection{{Type: resource.URLs[resource.Listener]}}
-	g := gateway{provisioned: true, readyPods: []string{"ready"}, proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
+	g := gateway{provisioned: true, readyPods: []string{"ready"},
+		proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
 	g.acks.Counted, g.acks.Acked = 1, 1
 	if got := g.countUpToDateProxies(); got != 1 {
 		t.Errorf("beside a deleted pod, %d of 1 Envoys are current", got)

@@ -56,7 +56,8 @@ type policySource struct {
 	key          record.Key
 	validVersion *record.GlobalPolicy
 	withdrawn    bool // The object is deleted, or is now a valid policy with targetRefs.
-	// globalFieldMissing means that the object has neither spec.global nor targetRefs. This happens when a user deletes the
+	// globalFieldMissing means that the object has neither spec.global nor targetRefs. This happens when a user deletes
+	// the
 	// last line under spec.global, because the API server then drops the field.
 	globalFieldMissing bool
 	homeMoved          bool // Global policies are now read from another namespace.

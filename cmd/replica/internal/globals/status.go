@@ -123,7 +123,8 @@ func measureCoverage(r *record.GlobalRollout, all []gateway) coverage {
 		whole, seen := c.clusters[g.Cluster]
 		c.clusters[g.Cluster] = (whole || !seen) && why == nil
 		if why != nil && why.message != "" {
-			c.unprotectedReasons = append(c.unprotectedReasons, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
+			c.unprotectedReasons = append(c.unprotectedReasons, verdict{why.reason,
+				"Gateway " + g.Fleet + ": " + why.message})
 		}
 	}
 	gravity := []string{reasonStopped, record.ReasonNotEnforced, reasonPending}
@@ -167,7 +168,8 @@ func (p policy) describeProgress() verdict {
 	r, c := p.rollout, measureCoverage(p.rollout, p.gateways)
 	for _, cluster := range p.unreadClusters {
 		c.clusters[cluster] = false
-		c.unprotectedReasons = append(c.unprotectedReasons, verdict{reasonPending, "cluster " + cluster + " has not been read yet"})
+		c.unprotectedReasons = append(c.unprotectedReasons, verdict{reasonPending,
+			"cluster " + cluster + " has not been read yet"})
 	}
 	reason, parts := "", []string{c.summary(&r.Newest)}
 	if len(c.clusters) == 0 {

@@ -118,7 +118,8 @@ func (k *Keyring) publishPeerCA(ctx context.Context) error {
 	return nil
 }
 
-// proxyReconnectInterval is how often proxies must reconnect while they have a certificate from the old CA. A reconnection
+// proxyReconnectInterval is how often proxies must reconnect while they have a certificate from the old CA. A
+// reconnection
 // interrupts no traffic, and resends no resource.
 const proxyReconnectInterval = 15 * time.Second
 

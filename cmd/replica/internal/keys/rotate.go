@@ -82,8 +82,9 @@ func (r *Rotator) listKeys(ctx context.Context) (out []api.Key) {
 	return out
 }
 
-var errFormatTooOldToRotate = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and " +
-	"cannot follow a rotation: run fleetgate upgrade finish first")
+var errFormatTooOldToRotate = errors.New(
+	"replicas, edge replicas or proxies of an earlier release may still run, and " +
+		"cannot follow a rotation: run fleetgate upgrade finish first")
 
 // beginRotation takes the first step of a rotation. It runs on the leader.
 func (r *Rotator) beginRotation(ctx context.Context, q api.RotateKeyRequest) error {

@@ -116,7 +116,8 @@ func (s *Set) describeUnconfirmedProxies(v Survey) (out []string) {
 	return out
 }
 
-// confirmationsByProxy returns the connected proxies, by fleet and ID. The value says whether all streams of the proxy have
+// confirmationsByProxy returns the connected proxies, by fleet and ID. The value says whether all streams of the proxy
+// have
 // confirmed the phase.
 func confirmationsByProxy(v Survey) map[[2]string]bool {
 	reports := slices.Collect(maps.Values(v.Replicas))

@@ -43,8 +43,9 @@ var groupFamilies = []family[Group]{
 		"acknowledged; 0 = none.", func(c Cluster, emit emit) { emit(c.Lag.Seconds(), c.Name) }),
 	perClusterGauge("fleetgate_member_cluster_paused", "Only on the leader: 1 if a member cluster is paused, else 0.",
 		func(c Cluster, emit emit) { emit(oneIf(c.Paused), c.Name) }),
-	perClusterGauge("fleetgate_member_cluster_drained_ratio", "Only on the leader: the share by which a member cluster is "+
-		"drained, from 0 to 1.", func(c Cluster, emit emit) { emit(float64(c.Drained)/100, c.Name) }),
+	perClusterGauge("fleetgate_member_cluster_drained_ratio",
+		"Only on the leader: the share by which a member cluster is "+
+			"drained, from 0 to 1.", func(c Cluster, emit emit) { emit(float64(c.Drained)/100, c.Name) }),
 	perClusterGauge("fleetgate_member_cluster_credentials_expiry_timestamp_seconds", "Only on the leader: when the "+
 		"credentials of a registered cluster expire, if they do.",
 		func(c Cluster, emit emit) { emit.timestamp(c.Expires, c.Name) }),
@@ -61,14 +62,15 @@ var groupFamilies = []family[Group]{
 		func(g Group, emit emit) { emit(float64(g.Format.Target)) }),
 	gauge("fleetgate_outdated", "Only on the leader: how many are not known to support that level. The kind is "+
 		"replica, edge_replica, or proxies, which counts Gateways.", countOutdated, "kind"),
-	perClusterGauge("fleetgate_rollout_fleets", "Only on the leader: fleets that do not run the image of the installation "+
-		"yet.", func(c Cluster, emit emit) {
-		fleets := 0
-		if c.Rollout != nil {
-			fleets = c.Rollout.Fleets
-		}
-		emit(float64(fleets), c.Name)
-	}),
+	perClusterGauge("fleetgate_rollout_fleets",
+		"Only on the leader: fleets that do not run the image of the installation "+
+			"yet.", func(c Cluster, emit emit) {
+			fleets := 0
+			if c.Rollout != nil {
+				fleets = c.Rollout.Fleets
+			}
+			emit(float64(fleets), c.Name)
+		}),
 }
 
 func perClusterGauge(name, help string, series func(Cluster, emit)) family[Group] {

@@ -21,7 +21,8 @@ func (o *Operator) Place(ctx context.Context, q api.PlaceRequest) (admin.None, e
 	})
 }
 
-// proposeShardPlacement proposes a shard placement. It retries if the leader has changed the shard table in the meantime.
+// proposeShardPlacement proposes a shard placement. It retries if the leader has changed the shard table in the
+// meantime.
 func (o *Operator) proposeShardPlacement(ctx context.Context, g *group.Group, q api.PlaceRequest) error {
 	if q.Replica != "" && !o.hasReplica(q.Replica) {
 		return refusedError{fmt.Errorf("there is no replica %q", q.Replica)}

@@ -20,7 +20,8 @@ import (
 // policies.
 const rollbackCall call.Call[relayedRollback, rollbackOutcome] = "rollback"
 
-// relayedRollbackTimeout limits the wait for a forwarded rollback. It is longer than the receiving replica's own timeout.
+// relayedRollbackTimeout limits the wait for a forwarded rollback. It is longer than the receiving replica's own
+// timeout.
 const relayedRollbackTimeout = 30 * time.Second
 
 type relayedRollback struct {

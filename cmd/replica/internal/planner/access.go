@@ -151,7 +151,8 @@ func (c policyChange) lostAddressRules() (out []string) {
 // lostRules reports the policy's field "rules" as lost, unless every client that those rules deny is still denied after
 // the change.
 func (c policyChange) lostRules() []string {
-	if slices.ContainsFunc(c.after.accessPolicies, func(q enforcedPolicy) bool { return len(c.forgeableHeaders(q)) > 0 }) {
+	if slices.ContainsFunc(c.after.accessPolicies,
+		func(q enforcedPolicy) bool { return len(c.forgeableHeaders(q)) > 0 }) {
 		// A client can now forge a header that used to be verified. The header's value in a sample request is then
 		// ambiguous, so compare all rules, not only those that the sample matches.
 		c.before.sampled, c.after.sampled = false, false

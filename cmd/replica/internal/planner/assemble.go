@@ -34,7 +34,8 @@ func (c *comparison) assembleSnapshots(newer map[record.Key]*record.Content, rep
 	return nil
 }
 
-// assembleAffectedRecords assembles only the records that the change can affect. It returns false if those records cannot be
+// assembleAffectedRecords assembles only the records that the change can affect. It returns false if those records
+// cannot be
 // determined, or if assembling them without the change does not reproduce the live configuration.
 func (c *comparison) assembleAffectedRecords(newer map[record.Key]*record.Content) (done bool, _ error) {
 	x, ok := c.State.Excerpt(newer)
@@ -89,7 +90,8 @@ func changedRoutes(newer map[record.Key]*record.Content, live assemble.Records) 
 	return out
 }
 
-// planBytesPerItem is an upper estimate of the memory that a plan needs for one compiled object, or for one record in both
+// planBytesPerItem is an upper estimate of the memory that a plan needs for one compiled object, or for one record in
+// both
 // snapshots. TestMeasurePlan measures the actual use.
 const planBytesPerItem = 16 << 10
 

@@ -167,7 +167,8 @@ func (c *change) fetchMissingObjects(ctx context.Context, t trialCompile) error 
 	return nil
 }
 
-// fetchObjects fetches objects, and returns them as events. It reads each object from the API server only once per plan.
+// fetchObjects fetches objects, and returns them as events. It reads each object from the API server only once per
+// plan.
 func (c *change) fetchObjects(ctx context.Context, refs []event.Ref) ([]event.Event, error) {
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(maxParallelAPIReads)

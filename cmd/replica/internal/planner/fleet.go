@@ -29,8 +29,9 @@ func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
 		switch was := before.Value.(type) {
 		case *record.Gateway:
 			if now, stays := after.Value.(*record.Gateway); stays {
-				c.addLosses("Gateway "+c.gatewayName(k), slices.Concat(lostFleetProtection(c.before.specOf(k), c.after.specOf(k)),
-					lostFilters(was.Listeners, now.Listeners), portsWithAddedClientCAs(was, now)))
+				c.addLosses("Gateway "+c.gatewayName(k),
+					slices.Concat(lostFleetProtection(c.before.specOf(k), c.after.specOf(k)),
+						lostFilters(was.Listeners, now.Listeners), portsWithAddedClientCAs(was, now)))
 			}
 		case *record.ListenerSet:
 			if now, stays := after.Value.(*record.ListenerSet); stays {

@@ -11,7 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addGlobalPolicyRollouts adds the rollouts of global policies to the records that the change writes. If there are any, the plan
+// addGlobalPolicyRollouts adds the rollouts of global policies to the records that the change writes. If there are any,
+// the plan
 // covers all clusters.
 func (c *change) addGlobalPolicyRollouts(newer map[record.Key]*record.Content) error {
 	rollouts, err := globals.Preview(c.Home, c.State, newer, time.Now())

@@ -45,7 +45,8 @@ func (r *replay) indexHostsByUpstream(at virtualHost, matches []explain.Match) {
 	for _, m := range matches {
 		for _, b := range m.Backends() {
 			for _, name := range r.upstreamsOf(b) {
-				if known := r.hostsByUpstream[name]; len(known) < maxCandidateHosts && !slices.Contains(known, sampleHost(at.domain)) {
+				if known := r.hostsByUpstream[name]; len(known) < maxCandidateHosts &&
+					!slices.Contains(known, sampleHost(at.domain)) {
 					r.hostsByUpstream[name] = append(known, sampleHost(at.domain))
 					slices.Sort(r.hostsByUpstream[name])
 				}

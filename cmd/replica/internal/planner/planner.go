@@ -73,7 +73,7 @@ type comparison struct {
 	differenceGroups map[string]int         // by group key: the group's index in result.Requests
 	seenFindings     map[any]bool           // the findings that firstSeen has seen
 	editedGateways   map[record.Key]bool    // the result of gatewaysWithSpecEdits
-	variantCount     int                    // the request variants tried so far, limited by maxPlanVariants
+	variantCount     int                    // the request variants tried so far, limited by maxVariantsPerPlan
 }
 
 // newComparison compiles a proposal, and computes the whole plan except for the replay of an access log.

@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// addPlaceholderEndpoints gives a ready endpoint to each port that the change adds to a Service with a selector. Kubernetes creates
+// addPlaceholderEndpoints gives a ready endpoint to each port that the change adds to a Service with a selector.
+// Kubernetes creates
 // the EndpointSlices only after the change is applied, so a plan would otherwise say that every new Service answers
 // 503.
 func (c *change) addPlaceholderEndpoints() {

@@ -21,7 +21,8 @@ import (
 type compileScope struct {
 	*change
 	wholeCluster bool
-	// affectedNamespaces holds the namespaces whose records can depend on the change. The value says whether the namespace's
+	// affectedNamespaces holds the namespaces whose records can depend on the change. The value says whether the
+	// namespace's
 	// unchanged routes can depend on it too.
 	affectedNamespaces map[string]bool
 	namespacesInScope  map[string]bool    // the namespaces whose objects are in scope, except for routes

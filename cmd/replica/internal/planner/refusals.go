@@ -99,13 +99,15 @@ func (c *comparison) findMissingGatewayClasses() {
 		}
 		class := event.Ref{Kind: "GatewayClass", Name: string(g.Spec.GatewayClassName)}
 		if c.Objects.Get(class) == nil && c.manifestObjects[class] == nil {
-			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.manifestPositions[e.Ref()], Reason: "NoClass",
+			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.manifestPositions[e.Ref()],
+				Reason:  "NoClass",
 				Message: class.String() + " does not exist: correct the name, or create it", Code: record.CodeClassNotFound})
 		}
 	}
 }
 
-// noteFailingRouteRules adds a note for each route rule that would start to fail without any condition reporting it. newer holds
+// noteFailingRouteRules adds a note for each route rule that would start to fail without any condition reporting it.
+// newer holds
 // the records that the change writes.
 func (c *comparison) noteFailingRouteRules(newer map[record.Key]*record.Content) {
 	// A change of a Gateway or a ListenerSet can change the policies in front of any route.

@@ -30,7 +30,8 @@ func newReplay(c *comparison, only string) (*replay, error) {
 		upstreamsByBackend: map[explain.Backend][]string{}}
 	places, found := map[virtualHost]bool{}, only == ""
 	for _, gateway := range c.gateways() {
-		if gateway.Cluster != c.result.Cluster && !c.changesGlobalPolicy || only != "" && only != gateway.Namespace+"/"+gateway.Name {
+		if gateway.Cluster != c.result.Cluster && !c.changesGlobalPolicy || only != "" &&
+			only != gateway.Namespace+"/"+gateway.Name {
 			continue
 		}
 		found = true

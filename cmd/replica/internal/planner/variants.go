@@ -65,7 +65,8 @@ func pathMayOverlapMatch(a explain.Answer, path string) bool {
 		!strings.HasPrefix(path, own) && strings.HasPrefix(strings.ToLower(path), strings.ToLower(own))
 }
 
-// addVariants appends a variant of each probe for each value. It stops once there are more than maxVariantsPerRequest probes.
+// addVariants appends a variant of each probe for each value. It stops once there are more than maxVariantsPerRequest
+// probes.
 func addVariants(probes []explain.Probe, values []string,
 	with func(explain.Probe, string) explain.Probe) []explain.Probe {
 	for _, p := range probes {

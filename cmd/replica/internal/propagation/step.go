@@ -143,7 +143,10 @@ func (t *Tracker) markRejected(e store.Event) {
 
 // findEntry returns the entry with the given index, or nil.
 func findEntry(entries []*trackedEntry, index uint64) *trackedEntry {
-	i, ok := slices.BinarySearchFunc(entries, index, func(e *trackedEntry, i uint64) int { return cmp.Compare(e.index, i) })
+	i, ok := slices.BinarySearchFunc(entries, index, func(e *trackedEntry,
+		i uint64) int {
+		return cmp.Compare(e.index, i)
+	})
 	if !ok {
 		return nil
 	}
@@ -167,7 +170,8 @@ func (b *batch) recordAck(fleet string, proxies int, now time.Time) (live [][]ap
 	return live
 }
 
-// stageDurations returns the durations of the entry's finished stages. live is the time at which the entry became live, or zero
+// stageDurations returns the durations of the entry's finished stages. live is the time at which the entry became live,
+// or zero
 // if it is not live yet. The commit stage starts and ends on different clocks, so a negative duration is rounded up to
 // zero.
 func (e *trackedEntry) stageDurations(live time.Time) (out []api.Stage) {

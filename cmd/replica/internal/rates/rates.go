@@ -71,7 +71,10 @@ func (m Meter) askReplicas(ctx context.Context, requests []sumRequest) []rateSum
 	defer cancel()
 	replicas, ask := []string{""}, func(_ string, q sumRequest) (rateSum, error) { return m.Own.sumRates(ctx, q) }
 	if g, err := m.Member(); err == nil {
-		replicas, ask = m.Replicas(), func(id string, q sumRequest) (rateSum, error) { return sumRatesCall.Ask(ctx, g, id, q) }
+		replicas, ask = m.Replicas(), func(id string, q sumRequest) (rateSum,
+			error) {
+			return sumRatesCall.Ask(ctx, g, id, q)
+		}
 	}
 	out := make([]rateSum, len(requests))
 	var mu sync.Mutex

@@ -42,7 +42,8 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 
 // checkConfiguredCluster implements Check for a cluster that comes from this replica's configuration rather than from a
 // registration.
-func (r *Registry) checkConfiguredCluster(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer, err error) {
+func (r *Registry) checkConfiguredCluster(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer,
+	err error) {
 	c := r.cfg.Cluster(cluster)
 	if c == nil {
 		return answer, fmt.Errorf("there is no member cluster %q with an API server; see fleetgate cluster list",
@@ -84,7 +85,8 @@ func (r *Registry) checkEdgeReplicas(entry store.Cluster) []api.CheckPoint {
 		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}
 }
 
-// checkUnmanagedEnvoys returns a failed check if Envoy pods are connected from namespaces in which Fleetgate is no longer
+// checkUnmanagedEnvoys returns a failed check if Envoy pods are connected from namespaces in which Fleetgate is no
+// longer
 // allowed to run Envoys.
 func checkUnmanagedEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
 	left := map[string]bool{}

@@ -170,9 +170,10 @@ func (r *Registry) declarationSourceOpeners() (out []func() (declarationSource, 
 // openFileSource returns the source that reads kubeconfig files from Config.ClustersDir.
 func (r *Registry) openFileSource() (declarationSource, error) {
 	dir := r.cfg.ClustersDir
-	return declarationSource{originPrefix: installation.FileOrigin + " " + dir + "/", requiredPermissions: "a readable directory",
-		confirmGone: r.confirmFileGone,
-		notify:      func(member.Notice) {},
+	return declarationSource{originPrefix: installation.FileOrigin + " " + dir + "/",
+		requiredPermissions: "a readable directory",
+		confirmGone:         r.confirmFileGone,
+		notify:              func(member.Notice) {},
 		follow: func(ctx context.Context, changed func([]installation.Declaration), report func(error)) {
 			installation.FollowFiles(ctx, dir, changed, report)
 		}}, nil
@@ -199,7 +200,8 @@ func (r *Registry) openHomeSource() (declarationSource, error) {
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d, stays := newObjectSource(home, r.cfg.InstalledIn, installation.OwnSecrets), newUninstallCheck(home.Lifecycle(firstHomePodName))
+	d, stays := newObjectSource(home, r.cfg.InstalledIn, installation.OwnSecrets),
+		newUninstallCheck(home.Lifecycle(firstHomePodName))
 	d.notify = r.emitEventInHomeCluster
 	d.confirmGone = func(ctx context.Context, origin string) error {
 		if err := r.verifyClusterUID(ctx, to.Name, to); err != nil {
@@ -398,7 +400,8 @@ func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, 
 // registered but no longer declares. If more than one declaration and more than half of them disappear at once, a fault
 // is more likely than intent. In that case it returns no clusters, and a message that tells the user how to remove them
 // by hand.
-func undeclaredClusters(entries []store.Cluster, originPrefix string, exists func(origin string) bool) (gone []store.Cluster,
+func undeclaredClusters(entries []store.Cluster, originPrefix string,
+	exists func(origin string) bool) (gone []store.Cluster,
 	why string) {
 	known, names := 0, []string(nil)
 	for _, entry := range entries {

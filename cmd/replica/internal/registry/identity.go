@@ -26,7 +26,8 @@ func (r *Registry) proposesIdentities(cluster string) bool {
 }
 
 // Identify implements directory.Identifier.
-func (i identityAssigner) Identify(ctx context.Context, cluster string, seen []store.IdentityObservation) ([]store.Identity,
+func (i identityAssigner) Identify(ctx context.Context, cluster string,
+	seen []store.IdentityObservation) ([]store.Identity,
 	error) {
 	events, cancel := i.r.Store.Subscribe()
 	defer cancel()

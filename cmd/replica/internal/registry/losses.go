@@ -110,7 +110,8 @@ func (r *Registry) lossOf(w scopeChange, k record.Key, exporters map[[2]string][
 	return api.Loss{}, nil
 }
 
-// servingGateways returns the Gateways that currently serve an object, split by whether they remain after the scope change. A
+// servingGateways returns the Gateways that currently serve an object, split by whether they remain after the scope
+// change. A
 // Gateway counts as its own parent.
 func (r *Registry) servingGateways(w scopeChange, k record.Key) (remaining, lost map[string]bool) {
 	remaining, lost = map[string]bool{}, map[string]bool{}

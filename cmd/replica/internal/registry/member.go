@@ -19,7 +19,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// openConfiguredClusters creates the source of every configured member cluster, before anything uses the sources. It does not
+// openConfiguredClusters creates the source of every configured member cluster, before anything uses the sources. It
+// does not
 // connect to any cluster.
 func (r *Registry) openConfiguredClusters() error {
 	for _, config := range r.cfg.Clusters {
@@ -32,7 +33,8 @@ func (r *Registry) openConfiguredClusters() error {
 	return nil
 }
 
-// openConfiguredCluster returns a member cluster with its source. The source is a directory of manifests, the API server that a
+// openConfiguredCluster returns a member cluster with its source. The source is a directory of manifests, the API
+// server that a
 // kubeconfig names, or the API server of the cluster in which this replica runs.
 func (r *Registry) openConfiguredCluster(config ClusterConfig) (*Cluster, error) {
 	c := r.newCluster(config)

@@ -42,8 +42,8 @@ type Cluster struct {
 	Provisioner     atomic.Pointer[fleet.Provisioner]   // set while this replica is the cluster's writer
 	Rollout         atomic.Pointer[api.Rollout]         // set on the leader; nil if the fleets are up to date
 	Backends        atomic.Pointer[xbackend.Controller] // set while this replica is the cluster's writer
-	unconnectedPods atomic.Pointer[[]fleet.RunningPod]  // set on the writer by watchUnconnected
-	stuckPods       atomic.Pointer[[]string]            // set on the writer by watchUnconnected
+	unconnectedPods atomic.Pointer[[]fleet.RunningPod]  // set on the writer by watchUnconnectedPods
+	stuckPods       atomic.Pointer[[]string]            // set on the writer by watchUnconnectedPods
 
 	lastAnsweredProbe atomic.Pointer[time.Time] // see Registry.LastAnswer
 	probeInFlight     atomic.Bool

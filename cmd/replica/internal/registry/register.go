@@ -160,7 +160,8 @@ func (r *Registry) validateRegistration(q api.RegisterRequest, known store.Clust
 	return r.validateGroupAddresses(xds, q.Certificates)
 }
 
-// validateGroupAddresses returns an error if the Envoys of another cluster cannot reach the group at the given addresses.
+// validateGroupAddresses returns an error if the Envoys of another cluster cannot reach the group at the given
+// addresses.
 func (r *Registry) validateGroupAddresses(xds, certificates string) error {
 	xds, certificates = r.cfg.GroupAddresses.At(xds, certificates)
 	for _, address := range []string{xds, certificates} {

@@ -39,7 +39,8 @@ func (r *Registry) FollowRegistrations(ctx context.Context) error {
 	}
 }
 
-// syncRegisteredClusters reconciles the registered member clusters of this replica with the store. A cluster that is being
+// syncRegisteredClusters reconciles the registered member clusters of this replica with the store. A cluster that is
+// being
 // removed is no longer read.
 func (r *Registry) syncRegisteredClusters() {
 	r.registrationMu.Lock()
@@ -163,7 +164,8 @@ func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err 
 	return a, nil
 }
 
-// recordClusterUID stores the UID of a configured member cluster, so that a different cluster at the same address is not
+// recordClusterUID stores the UID of a configured member cluster, so that a different cluster at the same address is
+// not
 // mistaken for it, even after a restart. It runs on the cluster's writer.
 func (r *Registry) recordClusterUID(ctx context.Context, c *Cluster) {
 	src, ok := c.Source.(*kube.Source)

@@ -103,7 +103,8 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 // cleanUpTimeout bounds how long a removal waits for the API server of the cluster.
 const cleanUpTimeout = 20 * time.Second
 
-// cleanUpCluster writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers. It uses the cluster's
+// cleanUpCluster writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers. It uses the
+// cluster's
 // registered credentials.
 func (r *Registry) cleanUpCluster(ctx context.Context, entry store.Cluster) (notes []string) {
 	note := r.cleanUpErrorReporter(&notes, entry.Name)

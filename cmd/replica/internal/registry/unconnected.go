@@ -45,7 +45,8 @@ func (c *Cluster) runningPods() []fleet.RunningPod {
 	return nil
 }
 
-// watchUnconnectedPods looks for Envoys that have not started or connected, in the clusters whose fleets this replica runs.
+// watchUnconnectedPods looks for Envoys that have not started or connected, in the clusters whose fleets this replica
+// runs.
 // It runs until ctx is done.
 func (r *Registry) watchUnconnectedPods(ctx context.Context) {
 	loop.Every(ctx, envoyConnectTimeout/3, func() {
@@ -88,7 +89,8 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 	return fmt.Sprintf("%d Envoys run, but have not connected, such as the one in %s", len(pods), first)
 }
 
-// awaitReconnects returns the reports of all proxies. It first waits up to envoyConnectTimeout for running pods that have
+// awaitReconnects returns the reports of all proxies. It first waits up to envoyConnectTimeout for running pods that
+// have
 // lost their connection, because an Envoy needs a few seconds to find another replica after its replica restarts.
 func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
 	ctx, cancel := context.WithTimeout(ctx, envoyConnectTimeout)
@@ -107,7 +109,8 @@ func awaitReconnects(ctx context.Context, pods func() []fleet.RunningPod, report
 	}
 }
 
-// checkEnvoyConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected, or
+// checkEnvoyConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected,
+// or
 // if no Envoy is connected, it dials the xDS address that the Envoys use.
 func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []api.CheckPoint {
 	c := r.Get(cluster)
@@ -119,7 +122,8 @@ func (r *Registry) checkEnvoyConnections(ctx context.Context, cluster string) []
 		return of != cluster || !p.Connected
 	})
 	p := api.CheckPoint{What: "Envoy connections", OK: true, Detail: fmt.Sprintf("%d are connected", len(proxies))}
-	pods, dials := findUnconnectedPods(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly && isDialableAcrossClusters(c.XDS)
+	pods, dials := findUnconnectedPods(c.runningPods(), proxies, time.Now()), !c.Scope.ReadOnly &&
+		isDialableAcrossClusters(c.XDS)
 	switch {
 	case len(pods) > 0:
 		p.OK, p.Detail = false, p.Detail+"; "+describeUnconnected(pods)

@@ -75,7 +75,8 @@ func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*s
 	return e.store, records, err
 }
 
-// openOrSalvageStore opens the store. If the store is damaged, openOrSalvageStore replaces it with the part that can still be read.
+// openOrSalvageStore opens the store. If the store is damaged, openOrSalvageStore replaces it with the part that can
+// still be read.
 func (e *Edge) openOrSalvageStore() (records []*store.Record, err error) {
 	dir := filepath.Join(e.DataDir, "store")
 	open := func() error {

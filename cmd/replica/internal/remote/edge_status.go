@@ -33,7 +33,8 @@ func (e *Edge) Describe(v *api.View) {
 		"for everything else, use the context of the cluster where Fleetgate is installed", e.Pod)
 }
 
-// hasConfiguration reports whether this replica has its cluster's configuration, even if that configuration is outdated.
+// hasConfiguration reports whether this replica has its cluster's configuration, even if that configuration is
+// outdated.
 func (e *Edge) hasConfiguration() bool { return len(serving.CompleteClusters(e.store)) > 0 }
 
 // publishAdminCA writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users
@@ -71,5 +72,6 @@ func (e *Edge) Readyz(w http.ResponseWriter, _ *http.Request) {
 
 // Measure fills in the metrics that are specific to an edge replica.
 func (e *Edge) Measure(m *metrics.Replica) {
-	m.Ready, m.Edge = e.hasConfiguration(), &metrics.Edge{Connected: e.follower.Connected(), LastConfirmed: e.follower.Current()}
+	m.Ready, m.Edge = e.hasConfiguration(), &metrics.Edge{Connected: e.follower.Connected(),
+		LastConfirmed: e.follower.Current()}
 }

@@ -115,7 +115,8 @@ func (l proposalID) supersedes(a shard.EndpointUpdate) bool {
 	return l.epoch > a.Epoch || l.epoch == a.Epoch && l.seq > a.After
 }
 
-// dropSupersededUpdates drops uncommitted endpoints once their owner has committed the same endpoints, newer endpoints, or a
+// dropSupersededUpdates drops uncommitted endpoints once their owner has committed the same endpoints, newer endpoints,
+// or a
 // deletion. Messages can be lost or late, so the dropped endpoints may be older than the committed endpoints. In that
 // case dropSupersededUpdates serves the committed endpoints. The caller holds mu.
 func (p *Pipeline) dropSupersededUpdates(put *store.PutCommand, changes []store.Change) {

@@ -22,7 +22,8 @@ import (
 // A cluster stays incomplete until all its objects have been compiled once. If its API server is down, it stays
 // incomplete until the server is back, and other clusters are unaffected. `fleetgate status` shows incomplete clusters.
 
-// completenessTracker records which member clusters have had their complete configuration served since this replica started.
+// completenessTracker records which member clusters have had their complete configuration served since this replica
+// started.
 type completenessTracker struct {
 	mu              sync.Mutex
 	clusterComplete map[string]chan struct{} // each channel is closed once its cluster is complete

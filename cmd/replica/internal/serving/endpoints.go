@@ -197,7 +197,8 @@ func (o *EdgeEndpoints) updateFallback() {
 	o.serveLocalEndpoints(slices.Collect(maps.Keys(keys)))
 }
 
-// serveLocalEndpoints serves the locally compiled version of each endpoints record in keys, if it differs from the stored version.
+// serveLocalEndpoints serves the locally compiled version of each endpoints record in keys, if it differs from the
+// stored version.
 // The caller holds mu.
 func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 	if !o.synced {
@@ -226,7 +227,8 @@ func (o *EdgeEndpoints) serveLocalEndpoints(keys []record.Key) {
 		}
 		o.overridden[k] = true
 		o.lastUpdateSeq++
-		out = append(out, shard.EndpointUpdate{Key: k, Epoch: o.pipe.shardEpochOf(k), Seq: o.lastUpdateSeq, After: math.MaxUint64,
+		out = append(out, shard.EndpointUpdate{Key: k, Epoch: o.pipe.shardEpochOf(k), Seq: o.lastUpdateSeq,
+			After:   math.MaxUint64,
 			Payload: put.Payload})
 	}
 	if len(out) > 0 {

@@ -235,7 +235,8 @@ func (p *Pipeline) readCluster(ctx context.Context, c *pendingCluster) error {
 
 var errStoreClosed = errors.New("the route store is closed")
 
-// serveEventsUpTo serves the store's events up to index, and no later events. The store must already have reached index.
+// serveEventsUpTo serves the store's events up to index, and no later events. The store must already have reached
+// index.
 func (p *Pipeline) serveEventsUpTo(ctx context.Context, index uint64) error {
 	var events []store.Event
 	for at := p.servedIndex; at < index; {
@@ -267,7 +268,8 @@ func (p *Pipeline) finishLoading(c *pendingCluster) {
 	}
 }
 
-// assemblyChangesOf converts stored records to assembly input, and adds their dependencies from pending clusters. If records
+// assemblyChangesOf converts stored records to assembly input, and adds their dependencies from pending clusters. If
+// records
 // includes deletions, the caller holds mu.
 func (p *Pipeline) assemblyChangesOf(records []store.Change) ([]assemble.Change, error) {
 	changes := make([]assemble.Change, len(records))

@@ -40,7 +40,8 @@ type ownerAnswer struct {
 	Following []store.Shard `json:"following,omitempty"`
 }
 
-// shardConfirmation states that a shard's owner has endpoints that are at least as new as the cluster's endpoints at asOf.
+// shardConfirmation states that a shard's owner has endpoints that are at least as new as the cluster's endpoints at
+// asOf.
 type shardConfirmation struct {
 	store.Shard
 	asOf     time.Time
@@ -240,7 +241,8 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	return confirmed, nil
 }
 
-// confirmationsFrom returns a confirmation for each shard in the answer that has the same epoch in this replica's store.
+// confirmationsFrom returns a confirmation for each shard in the answer that has the same epoch in this replica's
+// store.
 func (p *Pipeline) confirmationsFrom(answer ownerAnswer, asked time.Time) confirmationsByCluster {
 	confirmed := confirmationsByCluster{}
 	compiled, claimed := newShardSet(answer.Shards), newShardSet(slices.Concat(answer.Shards, answer.Following))

@@ -199,7 +199,8 @@ func (p *Pipeline) Run(ctx context.Context) error {
 	}
 }
 
-// serveEventsAndLoad serves the queued events, and then does one step of loading a cluster. If all clusters are loaded, it waits
+// serveEventsAndLoad serves the queued events, and then does one step of loading a cluster. If all clusters are loaded,
+// it waits
 // for an event.
 func (p *Pipeline) serveEventsAndLoad(ctx context.Context) error {
 	if len(p.loadQueue.pending) == 0 || len(p.events) > 0 {
@@ -300,7 +301,8 @@ func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 	}
 }
 
-// runRecoveringForFleet runs f for one fleet and recovers from a panic. A panic then affects only that fleet, whose proxies
+// runRecoveringForFleet runs f for one fleet and recovers from a panic. A panic then affects only that fleet, whose
+// proxies
 // keep their configuration. runRecoveringForFleet reports whether f returned normally.
 func (p *Pipeline) runRecoveringForFleet(fleet string, f func()) (done bool) {
 	defer func() {
@@ -341,7 +343,8 @@ func (p *Pipeline) trialResource(fleet string, t resource.Type, name string,
 	return p.prepareForSending(r)
 }
 
-// prepareForSending returns a resource in the form in which it is sent: it decrypts a sealed secret, and issues the certificates
+// prepareForSending returns a resource in the form in which it is sent: it decrypts a sealed secret, and issues the
+// certificates
 // for traffic between clusters. It returns false if that fails.
 func (p *Pipeline) prepareForSending(r resource.Resource) (resource.Resource, bool) {
 	if r.Issue != resource.None {

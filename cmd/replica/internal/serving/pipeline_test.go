@@ -207,7 +207,8 @@ func TestUnreadableRecordIsSetAside(t *testing.T) {
 func TestPanicOfAnObserverCostsNothing(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
-	p.markStatusStale, p.markXBackendsStale = func([]record.Key) { panic("injected") }, func([]record.Key) { panic("injected") }
+	p.markStatusStale, p.markXBackendsStale = func([]record.Key) { panic("injected") },
+		func([]record.Key) { panic("injected") }
 	p.onDelta = func(assemble.Delta) { panic("injected") }
 	p.onStep = func([]store.Event, time.Time, map[string]uint64) { panic("injected") }
 	next, state := replicatest.WatchListeners(t, p.server), p.Assembled()

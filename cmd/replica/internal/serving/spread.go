@@ -36,7 +36,8 @@ type proxyBalancer struct {
 	intervalsLeft       int // intervals until the next attempt
 }
 
-// proxiesToDisconnect returns how many proxies to disconnect now, given the proxy counts of this replica and of the other replicas
+// proxiesToDisconnect returns how many proxies to disconnect now, given the proxy counts of this replica and of the
+// other replicas
 // that accept proxies. It must be called once in each interval.
 func (s *proxyBalancer) proxiesToDisconnect(own int, others []int) int {
 	switch {

@@ -16,11 +16,13 @@ import (
 // heartbeatCall delivers a heartbeat to the leader.
 const heartbeatCall call.Call[shard.Heartbeat, *shard.Orders] = "beat"
 
-// heartbeatCollectTimeout limits the time to collect the state that a heartbeat reports. It must be well below shard.Silence:
+// heartbeatCollectTimeout limits the time to collect the state that a heartbeat reports. It must be well below
+// shard.Silence:
 // the leader reassigns the shards of a session that has been silent for that long.
 const heartbeatCollectTimeout = 100 * time.Millisecond
 
-// maxLegacyCompilerRevision is the compiler revision of v0.4.0. Heartbeat.Compiler never exceeds it, because a v0.4.0 leader
+// maxLegacyCompilerRevision is the compiler revision of v0.4.0. Heartbeat.Compiler never exceeds it, because a v0.4.0
+// leader
 // would move all shards to the first replica with a newer compiler. See shard.Heartbeat.Revision.
 const maxLegacyCompilerRevision = 4
 

@@ -21,7 +21,8 @@ func (s *Session) register(ctx context.Context) bool {
 	return err == nil
 }
 
-// isRegisteredInStore reports whether this replica is in the store's list of replicas. A replica leaves that list when it is
+// isRegisteredInStore reports whether this replica is in the store's list of replicas. A replica leaves that list when
+// it is
 // removed from the group.
 func (s *Session) isRegisteredInStore() bool {
 	return slices.ContainsFunc(s.Store.Replicas(), func(rep store.Replica) bool { return rep.ID == s.Group.ID() })

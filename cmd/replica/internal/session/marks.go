@@ -7,7 +7,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// watermarkResendInterval is how often the leader is sent all watermarks, in case a delayed heartbeat has overwritten newer
+// watermarkResendInterval is how often the leader is sent all watermarks, in case a delayed heartbeat has overwritten
+// newer
 // watermarks. The interval is shorter than the time after which the leader would act on outdated watermarks.
 const watermarkResendInterval = 3 * time.Second
 

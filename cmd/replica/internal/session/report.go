@@ -13,7 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// reportTimestamper keeps this replica's last report, so that each entry of the next report can show when it first appeared.
+// reportTimestamper keeps this replica's last report, so that each entry of the next report can show when it first
+// appeared.
 type reportTimestamper struct {
 	mu   sync.Mutex
 	last shard.Report
@@ -27,7 +28,8 @@ func (p *reportTimestamper) addTimestamps(fresh shard.Report, now time.Time) *sh
 	return &out
 }
 
-// buildReport returns the state that only this replica knows. Every heartbeat carries it to the leader. `fleetgate status`
+// buildReport returns the state that only this replica knows. Every heartbeat carries it to the leader. `fleetgate
+// status`
 // cannot show local state that the report omits.
 func (s *Session) buildReport() *shard.Report {
 	out := shard.Report{Held: s.Held(),
@@ -75,7 +77,8 @@ func (s *Session) buildReport() *shard.Report {
 	return s.reporter.addTimestamps(out, time.Now())
 }
 
-// unusableRecordProblems converts unusable records to problems. The objects' statuses may not show the problems, because an
+// unusableRecordProblems converts unusable records to problems. The objects' statuses may not show the problems,
+// because an
 // unreadable record does not even name its object.
 func unusableRecordProblems(all []assemble.Unusable) []shard.Problem {
 	out := make([]shard.Problem, len(all))

@@ -16,7 +16,8 @@ import (
 // s between the heartbeats that v0.3.0 sends to an edge replica.
 const maxAge = 6 * time.Second
 
-// assemblyStuckTimeout is how long assembly may make no progress before it counts as stuck rather than slow. One step can take
+// assemblyStuckTimeout is how long assembly may make no progress before it counts as stuck rather than slow. One step
+// can take
 // seconds on a busy machine.
 const assemblyStuckTimeout = 30 * time.Second
 

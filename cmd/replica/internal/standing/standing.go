@@ -49,7 +49,8 @@ const (
 )
 
 const (
-	// peerPollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300 ms.
+	// peerPollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300
+	// ms.
 	peerPollTimeout = 1500 * time.Millisecond
 	// absentPeersTimeout is how long this replica keeps its proxies while the other replicas seem to be stopped. A
 	// firewall that rejects connections makes running replicas look stopped, so after this time the proxies are

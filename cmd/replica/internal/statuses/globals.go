@@ -49,7 +49,8 @@ func (k *Keeper) handleGlobalStatus(ctx context.Context, q globalStatusRequest) 
 func (k *Keeper) AskingLeader(m *session.Membership) RolloutStatusFunc {
 	return func(key record.Key, s assemble.PolicyStatus) (assemble.PolicyStatus, bool) {
 		g := m.Group()
-		if !s.Global || g == nil || k.leadsWithAllProxyReports() || !k.Writes(key.Cluster) || !k.State.Globals.RollsOut(key, s) {
+		if !s.Global || g == nil || k.leadsWithAllProxyReports() || !k.Writes(key.Cluster) ||
+			!k.State.Globals.RollsOut(key, s) {
 			return k.State.Globals.Complete(key, s), true
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

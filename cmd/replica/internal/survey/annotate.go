@@ -156,7 +156,8 @@ func bindingsForParent(route record.Key, ref gatewayv1.ParentReference, all []as
 // hostnamesAndFailureAtParent returns the hostnames under which a route is reachable through one parent, and the first
 // failure among that parent's listeners that the route uses. Nil hostnames mean any hostname. wanted lists the
 // hostnames in the route's spec. The caller holds s.examineMu.
-func (s *Survey) hostnamesAndFailureAtParent(route record.Key, wanted []string, p assemble.ParentStatus, bindings []assemble.Binding,
+func (s *Survey) hostnamesAndFailureAtParent(route record.Key, wanted []string, p assemble.ParentStatus,
+	bindings []assemble.Binding,
 	now time.Time) (hostnames []string, failure *api.Finding) {
 	if api.FindCondition(api.Conditions(p.Conditions), "Accepted").Status != "True" {
 		return nil, nil

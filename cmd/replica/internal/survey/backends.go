@@ -12,7 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
-// maxRoutesInspectedPerBackend limits how many routes of a backend are inspected to find the Gateways that its finding affects.
+// maxRoutesInspectedPerBackend limits how many routes of a backend are inspected to find the Gateways that its finding
+// affects.
 const maxRoutesInspectedPerBackend = 200
 
 // emptyBackends holds the findings about backends without a ready endpoint. A Service has a separate record for each
@@ -30,7 +31,8 @@ type emptyBackends struct {
 
 func newEmptyBackends() emptyBackends {
 	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, findings: map[api.Ref]*finding{},
-		stale: map[api.Ref]struct{}{}, byRoute: smallset.Index[record.Key, api.Ref]{}, eventFindings: map[api.Ref][]*finding{}}
+		stale: map[api.Ref]struct{}{}, byRoute: smallset.Index[record.Key, api.Ref]{},
+		eventFindings: map[api.Ref][]*finding{}}
 }
 
 // setEmpty notes whether the backend record k lacks ready endpoints, and invalidates the finding about its backend.

@@ -110,7 +110,8 @@ func (s *Survey) accessPoliciesIn(e api.Explanation) (out []record.Attached) {
 	return out
 }
 
-// listenerForTLSHandshake returns the listener whose certificates are presented for a host and port, or the zero value. The caller
+// listenerForTLSHandshake returns the listener whose certificates are presented for a host and port, or the zero value.
+// The caller
 // holds s.examineMu.
 func (s *Survey) listenerForTLSHandshake(e api.Explanation, port int, host string) (best problems.Listener) {
 	gateway := keyOf(api.Ref{Cluster: e.Cluster, Kind: "Gateway", Namespace: e.Namespace, Name: e.Gateway})

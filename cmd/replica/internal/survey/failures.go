@@ -128,7 +128,8 @@ func (s *Survey) recheckCertificateValidity(now time.Time) {
 func (s *Survey) failures(now time.Time) []*finding {
 	s.updateFindings(now)
 	return s.failureList.get(s.revision, func() []*finding {
-		return append(slices.AppendSeq(s.listenerFailures(now), maps.Values(s.backends.findings)), s.ruleFindingsPerSubject()...)
+		return append(slices.AppendSeq(s.listenerFailures(now), maps.Values(s.backends.findings)),
+			s.ruleFindingsPerSubject()...)
 	})
 }
 
@@ -221,7 +222,8 @@ func (s *Survey) conditionErrors() []*finding {
 	return slices.DeleteFunc(all, func(t *finding) bool { return t.Severity != api.SeverityError })
 }
 
-// gatewayConditionFindings returns the findings from the conditions of Gateways, which s.statusFindings does not include. The
+// gatewayConditionFindings returns the findings from the conditions of Gateways, which s.statusFindings does not
+// include. The
 // caller holds s.examineMu.
 func (s *Survey) gatewayConditionFindings() (out []*finding) {
 	for k := range s.invalidGatewayKeys {

@@ -66,7 +66,8 @@ func (s *Survey) addToHostCount(h problems.Host, n int) {
 	}
 }
 
-// recordHostsWithoutCert records the hosts of a Gateway or a ListenerSet that its certificates do not cover. s.hostsWithoutCert
+// recordHostsWithoutCert records the hosts of a Gateway or a ListenerSet that its certificates do not cover.
+// s.hostsWithoutCert
 // must have no entry for owner.
 func (s *Survey) recordHostsWithoutCert(owner record.Key) {
 	l := s.listenerOwners[owner]

@@ -105,7 +105,8 @@ func (r *ranking) pageFor(cluster string) findingPage {
 
 // compareUrgency orders findings by severity, then by how many requests they affect, and then newest first.
 func compareUrgency(a, b *finding) int {
-	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), a.impactRank()-b.impactRank(), cmp.Compare(b.index, a.index)); c != 0 {
+	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), a.impactRank()-b.impactRank(),
+		cmp.Compare(b.index, a.index)); c != 0 {
 		return c
 	}
 	return cmp.Or(strings.Compare(a.Subject.Cluster, b.Subject.Cluster), a.key.Compare(b.key),

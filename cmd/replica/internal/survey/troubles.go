@@ -58,7 +58,8 @@ func (s *Survey) examine() (left int) {
 		s.nonessentialByRoute, s.ruleFailures = map[record.Key]nonessentialEntry{}, map[record.Key]*finding{}
 		s.authServers, s.authServerUsers = map[record.Key][]problems.AuthServer{}, map[record.Key]map[record.Key]struct{}{}
 		s.routeHosts, s.hosts, s.hostsWithoutCert = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
-		s.listenerOwners, s.findingsByListenerOwner, s.invalidGatewayKeys = map[record.Key]listenerOwner{}, map[record.Key][]api.Finding{},
+		s.listenerOwners, s.findingsByListenerOwner, s.invalidGatewayKeys = map[record.Key]listenerOwner{},
+			map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}
 		s.backends, s.tracingCollectors = newEmptyBackends(), map[record.Key]api.Ref{}
 	}
@@ -196,7 +197,8 @@ func worstFinding(k record.Key, parts ...[]api.Condition) (t *finding) {
 	return t
 }
 
-// firstErrorOrWarning returns the first error in conditions, or else the first warning. It returns nil if there is neither.
+// firstErrorOrWarning returns the first error in conditions, or else the first warning. It returns nil if there is
+// neither.
 func firstErrorOrWarning(k record.Key, conditions []api.Condition) (warning *finding) {
 	for i, c := range conditions {
 		if !c.Bad() {

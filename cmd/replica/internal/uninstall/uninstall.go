@@ -25,7 +25,8 @@ const (
 	// maxFinalizerCacheDelay is the longest delay between deciding to add a finalizer to a GatewayClass and seeing it
 	// in this replica's cache: one request timeout for the write, and another for the watch.
 	maxFinalizerCacheDelay = 2 * kubeclient.RequestTimeout
-	// finalizerRemovalTimeout limits the removal of all finalizers. lastAttemptTimeout limits a final attempt to remove the
+	// finalizerRemovalTimeout limits the removal of all finalizers. lastAttemptTimeout limits a final attempt to remove
+	// the
 	// installation's own finalizers. Both fit within the pod's grace period, and within the minute for which the token
 	// of a deleted service account is still accepted.
 	finalizerRemovalTimeout = 30 * time.Second

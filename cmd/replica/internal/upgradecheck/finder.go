@@ -52,9 +52,10 @@ func (f *Finder) Find(db Store, assembled *assemble.State) ([]api.ComingChange, 
 	if level == f.cachedLevel && start.Before(f.expires) {
 		return f.cached, nil
 	}
-	found, err := findAffectedObjects(recordSource{db, assembled}, slices.DeleteFunc(slices.Clone(changeTable), func(c behaviourChange) bool {
-		return c.level <= level
-	}))
+	found, err := findAffectedObjects(recordSource{db, assembled},
+		slices.DeleteFunc(slices.Clone(changeTable), func(c behaviourChange) bool {
+			return c.level <= level
+		}))
 	if err != nil {
 		return nil, fmt.Errorf("searching for the objects that the upgrade affects: %w", err)
 	}
@@ -97,7 +98,8 @@ func addAffected(c api.ComingChange, row behaviourChange, k record.Key) api.Comi
 	return c
 }
 
-// decodeVersions decodes a record's newest content and any earlier content that is being served. The newest content comes
+// decodeVersions decodes a record's newest content and any earlier content that is being served. The newest content
+// comes
 // first.
 func (s recordSource) decodeVersions(k record.Key) (values []any, _ error) {
 	r, err := s.Get(k)

@@ -10,7 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// enablesTrafficSetting returns a change.affects function that selects the objects on which a TrafficPolicy enables the given
+// enablesTrafficSetting returns a change.affects function that selects the objects on which a TrafficPolicy enables the
+// given
 // field.
 func enablesTrafficSetting(field string) func(recordSource, record.Key, any) bool {
 	return func(_ recordSource, _ record.Key, value any) bool {

@@ -34,7 +34,8 @@ var changeTable = []behaviourChange{
 		func(all recordSource, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
 	{format.SharedPorts, "The address lists of a namespace's TLSRoutes may count as 10,000 ranges on one port of " +
 		"another namespace's Gateway, and the routes beyond that deny all connections. An allowed range counts as " +
-		"its prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsAddressRangeLimit},
+		"its prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.",
+		exceedsAddressRangeLimit},
 	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
 		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", disablesHTTP3},
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
@@ -59,7 +60,8 @@ var changeTable = []behaviourChange{
 	{format.AccessRules, "The claim aud of a token must equal one of jwt.audiences, also in its scheme and its final " +
 		"slash. List the value that the tokens have first." + extraFilterSlotNote, hasJWTField("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +
-		"was rounded. Let the issuer send such claims as strings first." + extraFilterSlotNote, hasJWTField("claimHeaders")},
+		"was rounded. Let the issuer send such claims as strings first." + extraFilterSlotNote,
+		hasJWTField("claimHeaders")},
 	{format.AccessRules, "In the header Authorization, jwt also takes the prefix of a token in lower case, in upper " +
 		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
 		"needs to be prepared.", readsAuthScheme},
@@ -77,7 +79,8 @@ var changeTable = []behaviourChange{
 		"With few keys, the shares of the backends then differ from their weights. Nothing needs to be prepared.",
 		hasLimitedField(record.FieldLoadBalancing)},
 	{format.ChecksOverTLS, "Health checks of the types HTTP and GRPC use TLS if a route passes TLS through to the " +
-		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.", hasL7HealthCheckOnL4Route},
+		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.",
+		hasL7HealthCheckOnL4Route},
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
 		"the allowed origins can read the answer. Remove the filter first if they must not.", hasLimitedField("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +

@@ -9,8 +9,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-const extraFilterSlotNote = " With keys.url, the policy may take one more of a rule's 4 filter slots: if the rule has none " +
-	"left, move a policy to the Gateway first."
+const extraFilterSlotNote = " With keys.url, the policy may take one more of a rule's 4 filter slots: " +
+	"if the rule has none left, move a policy to the Gateway first."
 
 // hasJWTField returns a change.affects function that selects the objects whose AccessPolicies set the given field of
 // authentication.jwt.

@@ -73,7 +73,8 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	return v
 }
 
-// withoutReplacedProxies removes the disconnected proxies that a provisioned fleet no longer lists, because a rollout replaced
+// withoutReplacedProxies removes the disconnected proxies that a provisioned fleet no longer lists, because a rollout
+// replaced
 // their pods.
 func withoutReplacedProxies(proxies []xds.Report, fleet func(name string) (store.Fleet, bool)) []xds.Report {
 	return slices.DeleteFunc(proxies, func(p xds.Report) bool {

@@ -203,7 +203,8 @@ func (b *Builder) fallbackPart(v *api.View, q api.Query, clusters []string, why 
 		}
 	}
 	b.Statuses.CountChange() // Change the revision, so that clients fetch the view again.
-	return statusView{Builder: b, divergedClusters: clusters, hasCluster: clusterSetPredicate(clusters), countUncachedRoutes: true}.listObjects(q)
+	return statusView{Builder: b, divergedClusters: clusters, hasCluster: clusterSetPredicate(clusters),
+		countUncachedRoutes: true}.listObjects(q)
 }
 
 func clusterSetPredicate(clusters []string) func(string) bool {
@@ -230,7 +231,8 @@ func (b *Builder) handlePartRequest(ctx context.Context, q partRequest) (viewPar
 	}
 	has := clusterSetPredicate(ready)
 	detached := slices.DeleteFunc(q.Detached, func(cluster string) bool { return !has(cluster) })
-	p := statusView{Builder: b, divergedClusters: detached, hasCluster: has, cacheKey: fmt.Sprint(ready)}.listObjects(q.Query)
+	p := statusView{Builder: b, divergedClusters: detached, hasCluster: has,
+		cacheKey: fmt.Sprint(ready)}.listObjects(q.Query)
 	p.Behind = behind
 	return p, nil
 }

@@ -41,7 +41,8 @@ func findDivergedClusters(v *api.View) (out []string) {
 	return out
 }
 
-// canComposeStatuses reports whether this replica has all the inputs to compose the statuses of a cluster. Only the leader and
+// canComposeStatuses reports whether this replica has all the inputs to compose the statuses of a cluster. Only the
+// leader and
 // the cluster's writer have the ACKs of all its proxies.
 func (b statusView) canComposeStatuses(cluster string) bool {
 	return (b.Statuses.Leading() || b.Statuses.Writes(cluster)) && b.Pipeline.IsComplete(cluster)

@@ -18,7 +18,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
-var dnsEndpointResource = schema.GroupVersionResource{Group: "externaldns.k8s.io", Version: "v1alpha1", Resource: "dnsendpoints"}
+var dnsEndpointResource = schema.GroupVersionResource{Group: "externaldns.k8s.io", Version: "v1alpha1",
+	Resource: "dnsendpoints"}
 
 // Client reads and writes Fleetgate's DNSEndpoints in one namespace. If a write's context has a check from
 // kubeclient.WithFence, the write is sent only if that check passes.
@@ -61,7 +62,8 @@ type Observer func(objects map[string]*Object, all bool)
 func (c *Client) Follow(ctx context.Context, observe Observer, report func(error)) {
 	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.objects.List(ctx, o) }
 	kubeclient.Reflect(ctx, dnsEndpointResource.Resource, kubeclient.ListWatch(kubeclient.NewBudget(0, 0).Reserve(),
-		func(o *metav1.ListOptions) { o.LabelSelector = managedLabel + "=true" }, func(err error) { report(addAdviceToError(err)) },
+		func(o *metav1.ListOptions) { o.LabelSelector = managedLabel + "=true" },
+		func(err error) { report(addAdviceToError(err)) },
 		list, c.objects.Watch), observerStore(observe))
 }
 
